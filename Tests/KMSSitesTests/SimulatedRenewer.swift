@@ -29,12 +29,16 @@ final class SimulatedRenewer: ACMEClient {
     /// Nil for the settings of a released version.
     var importedKeys: String? = "automatic"
     var isCAUp = true
+    var refusedName: String?
+    var validation = Validation.complete
+    let kms: ReportingKMS
+    let account: String
     private let web: SimulatedServer
     private let folder: ConfigurationFolder
-    private let account: String
 
     init(of web: SimulatedServer) throws {
         self.web = web
+        kms = ReportingKMS(web.kms)
         folder = try ConfigurationFolder()
         account = try ACMEAccount.generate(inState: folder.path + "/group-web").id
         let record = RenewerRecord(
@@ -52,11 +56,22 @@ final class SimulatedRenewer: ACMEClient {
     var revocations: RenewalState { get throws { try RenewalState(directory: folder.path + "/group-web", key: "www") } }
 
     @discardableResult
-    func run() throws -> RenewerRun.Outcome {
+    func run() throws -> RenewerRun.Outcome { try #require(try runAll().first) }
+
+    func runAll() throws -> [RenewerRun.Outcome] {
+        let run = RenewerRun(try renewer(), sites: [], isForced: false) { _ in }
+        try run.run()
+        return run.outcomes
+    }
+
+    /// Revocations use this script instead of the fake CA.
+    func installLego(_ script: String) throws { try folder.install(script, as: "lego") }
+
+    func renewer() throws -> Renewer {
         settings = ["--dns", provider]
         var saved: [String: Any] = [
             "group": "web", "email": "a@example.com", "acmeServer": server, "httpPort": 80, "legoOptions": settings,
-            "variables": [:], "account": account, "formerAccounts": [],
+            "variables": ["PATH": folder.path], "account": account, "formerAccounts": [],
             "connection": ["endpoints": [], "addsSystemAuthorities": false, "pins": [], "backendSettings": [:]],
         ]
         saved["importedKeys"] = importedKeys.map { ["general": $0, "sites": [:]] }
@@ -64,12 +79,10 @@ final class SimulatedRenewer: ACMEClient {
             to: URL(filePath: folder.path + "/group-web/renewer.json"))
         let context = try TestContext.get()
         let renewer = try Renewer(
-            #require(try RenewerFolder.all(in: folder.path).first), session: SharedSession { self.web.kms },
+            #require(try RenewerFolder.all(in: folder.path).first), session: SharedSession { self.kms },
             rules: CertificateRules(in: context, anchors: TrustAnchors([], in: context)) { self.web.clock.time })
         renewer.acmeClient = { _ in self }
-        let run = RenewerRun(renewer, sites: [], isForced: false) { _ in }
-        try run.run()
-        return try #require(run.outcomes.first)
+        return renewer
     }
 
     func checkReady() {}
@@ -78,7 +91,7 @@ final class SimulatedRenewer: ACMEClient {
 
     func order(_ request: String, for names: [AlternativeName], in directory: String) throws -> Validation {
         let key = try Self.publicKey(in: request)
-        let succeeds = isCAUp && provider != "broken"
+        let succeeds = isCAUp && provider != "broken" && !names.contains { $0.text == refusedName }
         web.clock.advance(seconds: 1)
         let now = web.clock.time.seconds
         orders.append(Order(time: now, publicKey: key, isTest: directory.hasSuffix("scratch"), hasSucceeded: succeeds))
@@ -92,7 +105,7 @@ final class SimulatedRenewer: ACMEClient {
         let certificate = try draft.signed(by: web.ca.key, .sha256, issuer: web.ca.certificate, in: context)
         try PrivateFile.makeFolder(of: directory + "/certificates/.")
         try Data(certificate.pem()).write(to: URL(filePath: directory + "/certificates/issued.crt"))
-        return .complete
+        return validation
     }
 
     /// The SubjectPublicKeyInfo of a P-256 key has 91 bytes, and always the same start.

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import Foundation
+import KMSAdmin
+import KMSChains
+import KMSModel
+import KMSSites
+import KMSSupport
+import OpenSSLCrypto
+import TestSupport
+import Testing
+
+/// What kmsctl gives lego, and what it concludes from lego's output. A script takes lego's place.
+struct LegoTests {
+    private let folder: ConfigurationFolder
+    private let state: RenewalState
+    private let chain: CertificateChain
+
+    init() throws {
+        folder = try ConfigurationFolder()
+        state = try RenewalState(directory: folder.path, key: "www")
+        let leaf = try PrivateKey.generateEC(.nistP256, in: TestContext.get()).certificate(from: ManualClock().time)
+        chain = try CertificateChain(leaf, candidates: [])
+        let script = """
+            #!/bin/sh
+            [ "$1" != --version ] || { echo "lego version $LEGO_TEST_VERSION linux"; exit; }
+            echo "$*" >"${0%/*}/arguments"
+            export -p >"${0%/*}/environment"
+            echo "$LEGO_TEST_OUTPUT"
+            exit "$LEGO_TEST_STATUS"
+            """
+        try folder.install(script, as: "lego")
+    }
+
+    private func lego(_ options: String = "--http", version: Int = 4, prints output: String = "", status: Int = 0)
+        throws -> Lego
+    {
+        let variables = [
+            "PATH": folder.path, "LEGO_TEST_VERSION": "\(version).0.0", "LEGO_TEST_OUTPUT": output,
+            "LEGO_TEST_STATUS": "\(status)", "FORTANIX_API_KEY": "a", "KMSCTL_PASSWORD": "a", "VAULT_TOKEN": "a",
+            "AWS_SECRET_ACCESS_KEY": "a", "ZONE_TOKEN": "a",
+        ]
+        let words = ["--server", "https://ca.test/dir", "--email", "a@example.com"] + (options.shellWords ?? [])
+        return ACMESettings(options: try LegoOptions(words, variables: variables), stateDirectory: folder.path).lego
+    }
+
+    @discardableResult
+    private func order(with lego: Lego) throws -> Validation {
+        try lego.checkReady()
+        return try state.withScratchDirectory { try lego.order("a CSR", for: chain.names, in: $0) }
+    }
+
+    private func recorded(_ name: String) throws -> String {
+        try String(contentsOfFile: "\(folder.path)/\(name)", encoding: .utf8)
+    }
+
+    @Test(arguments: [
+        ("--http", []), ("--dns rfc2136", ["ZONE_TOKEN"]), ("--dns route53", ["AWS_SECRET_ACCESS_KEY", "ZONE_TOKEN"]),
+    ])
+    func legoGetsTheCSRAndNoCredentialOfTheKMS(options: String, inherited: [String]) throws {
+        #expect(try order(with: lego(options)) == .complete)
+        let environment = try recorded("environment")
+        let secrets = ["AWS_SECRET_ACCESS_KEY", "FORTANIX_API_KEY", "KMSCTL_PASSWORD", "VAULT_TOKEN", "ZONE_TOKEN"]
+        #expect(secrets.filter { environment.contains($0 + "=") } == inherited)
+        let directory = folder.path + "/kmsctl-renew/scratch"
+        let account = "--server https://ca.test/dir --email a@example.com"
+        #expect(
+            try recorded("arguments")
+                == "--path \(directory) --csr \(directory)/request.csr \(account) \(options) --cert.timeout=300 run\n")
+    }
+
+    /// With these, lego would generate a key of its own, or write to another directory.
+    @Test(arguments: ["--domains a", "-d a", "--csr=a", "--path a", "renew", "--allow-downgrade"])
+    func anOptionThatBypassesKmsctlIsRefused(words: String) {
+        #expect(throws: (any Error).self) { try LegoOptions(words.shellWords ?? [], variables: [:]) }
+    }
+
+    @Test func theOutputDecidesTheResult() throws {
+        let error = "urn:ietf:params:acme:error:"
+        #expect(try order(with: lego(prints: "authorization already valid; skipping challenge")) == .reused)
+        #expect(failureMessage { try order(with: lego(status: 1)) }.hasPrefix("lego exited with status 1"))
+        #expect(
+            failureMessage { try order(with: lego(prints: error + "dns :: no record", status: 1)) }.hasPrefix(
+                "the CA reports dns: no record"))
+        #expect(
+            failureMessage { try order(with: lego(prints: error + "rateLimited :: wait", status: 1)) }.contains(
+                "rate limit is reached"))
+        #expect(failureMessage { try order(with: lego(version: 6)) }.hasSuffix("is not supported"))
+    }
+
+    @Test(arguments: [(4, 1), (5, 4)])
+    func aRevocationNeedsTheCAsConfirmation(version: Int, reason: Int) throws {
+        let message = failureMessage { try state.revoke(chain, reason: reason, with: lego(version: version)) }
+        #expect(message.hasSuffix("the CA did not confirm the revocation") && !state.isRevoked(chain))
+        try state.revoke(chain, reason: reason, with: lego(version: version, prints: "Certificate was revoked."))
+        #expect(try state.isConfirmedRevoked(chain) && recorded("arguments").hasSuffix("--keep --reason \(reason)\n"))
+        let marks = try FileManager.default.contentsOfDirectory(atPath: folder.path + "/kmsctl-renew")
+        #expect(marks.contains(chain.publicKeyDigest + ".compromised") == (reason == 1))
+    }
+
+    @Test func onlyItsOwnerReadsAnAccountKey() throws {
+        let file = try "/accounts/kmsctl-imported/\(ACMEAccount.generate(inState: folder.path).id).key"
+        for (path, mode) in [(file, 0o600), ("/accounts", 0o700)] {
+            #expect(
+                try FileManager.default.attributesOfItem(atPath: folder.path + path)[.posixPermissions] as? Int == mode)
+        }
+    }
+}
+
+extension ConfigurationFolder {
+    func install(_ script: String, as name: String) throws {
+        // A file that this process has written can still be open in a concurrent test's child, and would not start.
+        let command = ["install", try write(script, to: "script"), "\(path)/\(name)"]
+        try Subprocess.run(command, environment: .basic, seconds: 600)
+    }
+}

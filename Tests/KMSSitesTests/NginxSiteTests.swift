@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+import KMSAdmin
+import KMSChains
+import KMSModel
+import KMSNginx
+import KMSSupport
+import OpenSSLCrypto
+import TestSupport
+import Testing
+
+/// What kmsctl concludes from the `server` blocks of a configuration.
+struct NginxSiteTests {
+    private let folder: ConfigurationFolder
+
+    init() throws { folder = try ConfigurationFolder() }
+
+    private func read(_ http: String) throws -> NginxConfiguration {
+        try NginxConfiguration(
+            path: folder.write("worker_processes 2; http { ssl_certificate a; \(http) }", to: "nginx.conf"))
+    }
+
+    @Test(arguments: [
+        ("server { listen 443 ssl; server_name www.example.com; }", "127.0.0.1:443 for www.example.com"),
+        ("server { listen 443 ssl; server_name a.test www.example.com; }", "127.0.0.1:443 for www.example.com"),
+        ("server { listen 127.0.0.1:443; } server { listen 443 ssl; }", "127.0.0.254:443"),
+        ("server { listen 443 ssl; } server { listen 443 default_server; }", "127.0.0.1:443"),
+        ("server { listen 443 ssl; } server { listen 443; }", nil),
+        ("server { listen 443 ssl; server_name a.test; } server { listen 443; server_name a.test; }", nil),
+        ("server { listen 80; }", nil), ("server { listen 443 quic; }", nil),
+    ])
+    func theHandshakeSelectsTheLastBlock(http: String, target: String?) throws {
+        let leaf = try PrivateKey.generateEC(.nistP256, in: TestContext.get()).certificate(from: ManualClock().time)
+        let site = try #require(try read(http).sites.last)
+        #expect(try site.probe(for: CertificateChain(leaf, candidates: []))?.text == target)
+    }
+
+    @Test(arguments: [
+        ("", false), ("ssl_session_tickets off;", true), ("ssl_conf_command Options -SessionTicket;", true),
+        ("ssl_session_tickets off; ssl_session_cache builtin;", true),
+        ("ssl_session_tickets off; ssl_session_cache shared:a:1m;", false),
+    ])
+    func sessionResumption(lines: String, isOff: Bool) throws {
+        let nginx = try read(lines + " server { listen 443 ssl; }")
+        #expect(SessionResumption.isOff(in: nginx.blocks[1], of: nginx) == isOff)
+    }
+
+    @Test func aKeyOnDiskIsNotTakenForOneInTheKMS() throws {
+        try folder.write(PrivateKey.generateEC(.nistP256, in: TestContext.get()).pem().text, to: "key")
+        let nginx = try read("")
+        let values = ["key", "data:-----BEGIN PRIVATE KEY-----", "engine:pkcs11:a", "$name", "missing"]
+        #expect(values.map { KeySource($0, in: nginx).isInKMS } == [false, false, true, nil, nil])
+    }
+
+    @Test func aMissingOrBrokenIncludeIsAnError() throws {
+        try folder.write("server {", to: "broken")
+        #expect(try read("include none/*.conf;").sites.isEmpty)
+        #expect(
+            #expect(throws: NginxConfiguration.Failure.self) { try read("include none;") }?.isMissingInclude == true)
+        #expect(#expect(throws: NginxConfiguration.Failure.self) { try read("include broken;") }?.isSyntax == true)
+    }
+}

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FortanixAPI
+import KMSAdmin
+import KMSBackend
+import KMSChains
+import KMSClient
+import KMSFleet
+import KMSModel
+import KMSSupport
+import OpenSSLCrypto
+import TestSupport
+
+/// A `MemoryKMS` that also keeps reports, and notes the requests that leave no trace in it.
+final class ReportingKMS: KeyManager {
+    let memory: MemoryKMS
+    var refusesToSign = false
+    /// What the web servers have reported; nil for a KMS without reports.
+    var servers: [FleetTable.Server]?
+    var servings: [FleetTable.Serving]?
+    private(set) var revokedVersions: [String] = []
+    private(set) var keyRequests: [SobjectRequest] = []
+    private(set) var reports: [ServerReport] = []
+    private(set) var retirementGraces: [Int64] = []
+    private(set) var rotationsWithoutExport = 0
+
+    init(_ memory: MemoryKMS) { self.memory = memory }
+
+    func send(_ report: ServerReport) { reports.append(report) }
+    func reportedServers(ofGroup id: String?) -> [FleetTable.Server]? { servers }
+    func servings(ofKey name: String) -> [FleetTable.Serving]? { servings }
+    func retireVersions(ofKey name: String, grace: Int64) { retirementGraces.append(grace) }
+
+    func rotateWithoutExport(key name: String) throws -> Sobject {
+        rotationsWithoutExport += 1
+        return try rotate(key: name)
+    }
+
+    func sign(_ input: [UInt8], with algorithm: SigningAlgorithm, key: Sobject) throws -> [UInt8] {
+        guard !refusesToSign else { throw CommandFailure(.refused, "the app lacks SIGN") }
+        return try base.sign(input, with: algorithm, key: key)
+    }
+
+    /// The key has a second name, under which it has no chain.
+    func key(_ name: String) throws -> Sobject {
+        guard name.hasPrefix("www") || name == "disk-example-com" else {
+            throw CommandFailure(.notFound, "there is no such key")
+        }
+        return try base.key(name)
+    }
+
+    func request(_ material: SobjectRequest, group: String?) -> SobjectRequest { material }
+
+    func generate(_ request: SobjectRequest) throws -> Sobject {
+        keyRequests.append(request)
+        throw CommandFailure(.refused, "there is room for only one key")
+    }
+
+    func version(before key: Sobject, named name: String) throws -> Sobject? {
+        var found = try inventory().filter(\.isPrivateKey).prefix { $0.kid != key.kid }.last
+        if revokedVersions.contains(found?.kid ?? "") { found?.state = .compromised }
+        return found
+    }
+
+    func plans(for change: KeyChange, keys: [String], allVersions: Bool) -> [KeyChangePlan] {
+        let ids = memory.versions.indices.suffix(allVersions ? .max : 1).map(String.init)
+        return [
+            KeyChangePlan(targets: ids.filter { !revokedVersions.contains($0) }.map { KeyTarget(id: $0, name: "www") })
+        ]
+    }
+
+    func apply(_ change: KeyChange, to key: KeyTarget) throws -> Sobject? {
+        guard change == .revoke(isCompromised: true), let index = Int(key.id) else { throw Unsupported() }
+        revokedVersions.append(key.id)
+        memory.disabledVersions.insert(index)
+        return nil
+    }
+
+    // MARK: Forwarded requests
+
+    private var base: any KeyManager { memory }
+    var isShared = false
+    var isAtFallbackNode: Bool { base.isAtFallbackNode }
+    var hasVersionIDs: Bool { base.hasVersionIDs }
+    var hasPagedInventory: Bool { base.hasPagedInventory }
+    var hasFixedAlgorithms: Bool { base.hasFixedAlgorithms }
+    var remedies: Remedies { base.remedies }
+    var chainRemedy: String { base.chainRemedy }
+
+    func inventory() throws -> [Sobject] { try base.inventory() }
+    func view(_ key: Sobject) -> KeyView { base.view(key) }
+    func close() { base.close() }
+    func certificateName(ofKey name: String) -> String? { base.certificateName(ofKey: name) }
+    func checkRenewable(key: String, rotates: Bool) throws { try base.checkRenewable(key: key, rotates: rotates) }
+    func chain(ofKey name: String) throws -> CertificateChain? { try base.chain(ofKey: name) }
+    func chains(ofKey name: String) throws -> [CertificateChain] { try base.chains(ofKey: name) }
+    func rotate(key name: String) throws -> Sobject { try base.rotate(key: name) }
+    func store(certificate: SobjectRequest, replacing: Bool) throws -> Sobject {
+        try base.store(certificate: certificate, replacing: replacing)
+    }
+    func version(ofKey name: String, for chain: CertificateChain) throws -> Sobject? {
+        try base.version(ofKey: name, for: chain)
+    }
+
+    private struct Unsupported: Error {}
+
+    func create(_: SobjectRequest) throws -> Sobject { throw Unsupported() }
+    func create(_: SobjectRequest, with: SobjectRequest) throws -> (key: Sobject, certificate: Sobject) {
+        throw Unsupported()
+    }
+    func deletionNotice(of: KeyTarget) throws -> String? { throw Unsupported() }
+    func servedObject(_: String) throws -> Sobject { throw Unsupported() }
+    func certificateObjects(_: String) throws -> [Sobject] { throw Unsupported() }
+    func allCertificates() throws -> [Sobject] { throw Unsupported() }
+    func sees(group: String?) throws -> Bool { throw Unsupported() }
+    func export(_: SobjectDescriptor) throws -> Secret { throw Unsupported() }
+}
