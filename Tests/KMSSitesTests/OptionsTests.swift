@@ -36,4 +36,10 @@ struct OptionsTests {
             #expect((try? LegoOptions(word.shellWords ?? []))?.run(version: 5, own: []).first == "run")
         }
     }
+
+    @Test func aTimerCannotAllowEveryDowngrade() throws {
+        let folder = try ConfigurationFolder()
+        let file = try folder.write("KMSCTL_OPTIONS=--slot a --allow-downgrade")
+        #expect(failureMessage { _ = try OptionsFile(path: file) }.hasSuffix("would apply to every later run"))
+    }
 }

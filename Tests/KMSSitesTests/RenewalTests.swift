@@ -31,6 +31,8 @@ final class RenewalTests: ACMEClient {
     private var skew: Int64 = 0
     private var timeSource = "CA"
     private var options = Renewal.Options()
+    /// Replaces the certificate that the CA would issue.
+    private var issue: ((PrivateKey) throws -> Certificate)?
     var server = "production"
     var settings: [String] { [server] }
 
@@ -51,16 +53,21 @@ final class RenewalTests: ACMEClient {
     func order(_ request: String, for names: [AlternativeName], in directory: String) throws -> Validation {
         orders.append(clock.time.seconds)
         guard fault != .refusesOrders else { throw CommandFailure(.issuance, "refused") }
-        let certificate = try #require(kms.versions.last).certificate(
-            from: clock.time, names: fault == .wrongName ? ["other.test"] : names.map(\.text), lifetime: lifetime,
-            by: fault == .untrusted ? nil : ca)
+        let key = try #require(kms.versions.last)
+        let certificate =
+            try issue?(key)
+            ?? key.certificate(
+                from: clock.time, names: fault == .wrongName ? ["other.test"] : names.map(\.text), lifetime: lifetime,
+                by: fault == .untrusted ? nil : ca)
         try PrivateFile.makeFolder(of: directory + "/certificates/.")
         try Data(certificate.pem()).write(to: URL(filePath: directory + "/certificates/issued.crt"))
         return .complete
     }
 
     @discardableResult
-    private func renew() throws -> Bool {
+    private func renew() throws -> Bool { try Renewal(job(), options).run() }
+
+    private func job() throws -> RenewalJob {
         let context = try TestContext.get()
         let rules = CertificateRules(in: context, anchors: TrustAnchors([], in: context)) {
             Timestamp(seconds: self.clock.time.seconds + self.skew)
@@ -71,7 +78,7 @@ final class RenewalTests: ACMEClient {
             state: try RenewalState(directory: folder.path, key: "www"), rules: rules, connect: { self.kms })
         job.client = { _ in self }
         job.kmsTime = { self.timeSource == "KMS" ? self.clock.time.seconds : nil }
-        return try Renewal(job, options).run()
+        return job
     }
 
     private var remaining: Int64 { (kms.stored?.expiry ?? 0) - clock.time.seconds }
@@ -164,6 +171,69 @@ final class RenewalTests: ACMEClient {
         for _ in 0..<10 { #expect(throws: CommandFailure.self) { try self.renew() } }
         (server, fault) = ("other", nil)
         #expect(try [renew(), renew()] == [true, false] && orders.count == 5)
+    }
+
+    @Test func aCertificateThatWasNotOrderedOrIsADowngradeIsNotStored() throws {
+        try renew()
+        let first = kms.stored?.der
+        let now = clock.time
+        let earlier = Timestamp(seconds: now.seconds - 70 * day)
+        let cases: [(cause: String, issue: (PrivateKey) throws -> Certificate)] = [
+            ("no certificate that matches the key", { [ca] _ in try ca.key.certificate(from: now, by: ca) }),
+            ("lacks a requested name", { [ca] in try $0.certificate(from: now, names: ["*.example.com"], by: ca) }),
+            ("already due", { [ca] in try $0.certificate(from: earlier, by: ca) }),
+            ("expired", { [ca] in try $0.certificate(from: earlier, lifetime: day, by: ca) }),
+            ("no path to the current trust anchor", { try $0.certificate(from: now, by: TestCA("Staging")) }),
+        ]
+        options.isForced = true
+        for (cause, issue) in cases {
+            self.issue = issue
+            #expect(failureMessage { try renew() }.contains(cause) && kms.stored?.der == first, "\(cause)")
+        }
+        options.allowsDowngrade = true
+        #expect(try renew() && kms.stored?.notes.downgradeAllowedAt != nil)
+    }
+
+    @Test(arguments: ["--domain lacks", "as compromised", "is disabled"])
+    func nothingIsOrderedForFewerNamesOrAnUnfitKey(cause: String) throws {
+        try renew()
+        switch cause {
+        case "--domain lacks": options.names = [.dns("example.com")]
+        case "is disabled": kms.disabledVersions = [0]
+        default: try RenewalState(directory: folder.path, key: "www").markKeyCompromised(of: #require(kms.stored))
+        }
+        options.isForced = true
+        #expect(failureMessage { try renew() }.contains(cause))
+        #expect(failureMessage { _ = try job().test(options) }.contains(cause) && orders.count == 1)
+    }
+
+    @Test func aTestOrderChangesNeitherKeyNorCertificate() throws {
+        try renew()
+        let first = kms.stored?.der
+        options.rotatesKey = true
+        #expect(try job().test(options).chain.der != first && kms.stored?.der == first && kms.versions.count == 1)
+    }
+
+    @Test func failedOrdersAreLimitedToFiveADayAndShareOneNewKey() throws {
+        try renew()
+        clock.advance(days: 60)
+        fault = .refusesOrders
+        options.rotatesKey = true
+        for _ in 0..<24 {
+            _ = try? renew()
+            clock.advance(seconds: Int(hour))
+        }
+        #expect(orders.count == 1 + 5 && kms.versions.count == 2)
+    }
+
+    @Test(arguments: [(nil, 50, 60), (40...41, 35, 37), (95...99, 67, 68)] as [(ClosedRange<Int64>?, Int, Int)])
+    func aCertificateIsDueByItsLifetimeOrTheCAsAdvice(window: ClosedRange<Int64>?, early: Int, due: Int) throws {
+        self.window = window
+        try renew()
+        clock.advance(days: early)
+        #expect(try !renew())
+        clock.advance(days: due - early)
+        #expect(try renew() && kms.versions.count == 1)
     }
 
     @Test func aStandbyCausesNoOrder() {
