@@ -33,4 +33,10 @@ struct AlarmHistoryTests {
         ]
         #expect(verdicts == [.failure, .stillFailing, .stillFailing, expected, .stillFailing])
     }
+
+    @Test func eachNewKindOfFailureIsAnnouncedButNotTheAlarmsOwn() {
+        var history = AlarmHistory()
+        let kinds: [FindingKind] = [.alarmFailed, .diskFull, .startFails]
+        #expect(kinds.map { history.announce([Finding($0, "a detail")], at: 0) } == [.ok, .failure, .failure])
+    }
 }

@@ -23,12 +23,7 @@ struct HealthPropertyTests {
         ]
     }
 
-    private var healthy: MachineFacts {
-        var facts = MachineFacts()
-        facts.start = .success(())
-        facts.secondKMSs = [(0..<3).map { (.node, "node\($0)", .ready) } + [(.fallback, "node3", .ready)]]
-        return facts
-    }
+    private var healthy: MachineFacts { MachineRulesTests.healthy }
 
     private func problem(_ chance: inout Chance) -> Problem {
         let flag = Bool.random(using: &chance)
@@ -64,7 +59,6 @@ struct HealthPropertyTests {
     }
 
     @Test func aFurtherProblemNeverImprovesAVerdict() {
-        #expect(MachineRules.findings(healthy, at: now).allSatisfy { $0.level == .ok })
         for seed: UInt64 in 1...200 {
             var chance = Chance(state: seed)
             var facts = healthy
@@ -140,16 +134,5 @@ struct HealthPropertyTests {
         var report = ServerReport(.server, host: "host", version: "0.3.0")
         report.sites = [.init(key: "www", name: "www", state: state, isFailure: isFailure)]
         #expect(try fleetFindings(report).hasFailure == fails)
-    }
-
-    @Test(arguments: [(60, false, false), (1_000, true, false), (22_000, true, true)])
-    func onlyALastingOutageFails(seconds: Int64, failsForNode: Bool, failsForCA: Bool) {
-        var node = healthy
-        node.outageStarts = ["node0": now - seconds, "ca": now - seconds]
-        var ca = node
-        node.secondKMSs[0][0].state = .failed(outage)
-        ca.caOutages = [CAOutage(url: "ca", cause: outage, isTemporary: true)]
-        #expect(MachineRules.findings(node, at: now).map(\.level).max() == (failsForNode ? .failure : .warning))
-        #expect(MachineRules.findings(ca, at: now).map(\.level).max() == (failsForCA ? .failure : .warning))
     }
 }
