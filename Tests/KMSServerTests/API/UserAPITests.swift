@@ -10,8 +10,15 @@ struct UserAPITests {
         try await TestKMS.run { kms in
             let admin = try await kms.administrator()
             let app = try await kms.app("web")
-            let member = try await kms.person(
-                "Member@Example.org", .member, groups: #"{"\#(app.group)":["GROUPADMINISTRATOR"]}"#)
+            let draft = """
+                {"user_email":"Member@Example.org","user_password":"\(TestKMS.password)",
+                "add_groups":{"\(app.group)":["GROUPADMINISTRATOR"]}}
+                """
+            let created = try await kms.ask(.post, "/sys/v1/users", draft, as: admin).expect(201).json(User.self)
+            let session = try await kms.login("Member@Example.org")
+            let member = TestKMS.Person(id: created.userID, email: created.userEmail, authorization: session)
+            let stored = try await kms.core.pool.read { try UserStore.find(email: member.email, in: $0) }
+            #expect(stored?.isPasswordSetByAdministrator == true)
             let auditor = try await kms.person("auditor@example.org", .auditor)
             let all = try await kms.ask(.get, "/sys/v1/users", as: admin).json([User].self)
             #expect(all.map(\.userEmail) == ["admin@localhost", "auditor@example.org", "member@example.org"])
@@ -108,6 +115,9 @@ struct UserAPITests {
             let change = #"{"current_password":"\#(TestKMS.password)","new_password":"another long one"}"#
             let wrong = #"{"current_password":"wrong","new_password":"another long one"}"#
             let url = "/sys/v1/users/change_password"
+            try await kms.ask(.patch, path, #"{"account_role":["ACCOUNTADMINISTRATOR"]}"#, as: admin).expect(200)
+            try await kms.ask(.patch, path, #"{"user_password":"another long one"}"#, as: first)
+                .expect(409, "needs the current one")
             #expect(try await kms.ask(.post, url, wrong, as: first).status == 401)
             #expect(try await kms.ask(.post, url, change, as: first).status == 204)
             #expect(try await kms.ask(.get, "/sys/v1/groups", as: first).status == 200)

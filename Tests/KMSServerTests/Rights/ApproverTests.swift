@@ -6,80 +6,6 @@ import Testing
 
 @Suite("Approvers keep their votes")
 struct ApproverTests {
-    /// A guarded group and the two apps that decide for it.
-    private struct Board: Sendable {
-        let kms: TestKMS
-        let admin: String
-        let group: String
-        let first: TestKMS.TestApp
-        let second: TestKMS.TestApp
-
-        init(_ kms: TestKMS, required: Int) async throws {
-            self.kms = kms
-            admin = try await kms.administrator()
-            group = try await kms.app("guarded").group
-            first = try await kms.app("first")
-            second = try await kms.app("second")
-            let set = try await setPolicy(required)
-            #expect(set.status == 200, "\(set.text)")
-        }
-
-        func setPolicy(_ required: Int) async throws -> TestKMS.Answer {
-            let members = [first, second].map { #"{"app":"\#($0.id)"}"# }.joined(separator: ",")
-            return try await change(
-                .patch, "groups/\(group)", #"{"approval_policy":{"quorum":{"n":\#(required),"members":[\#(members)]}}}"#
-            )
-        }
-
-        func change(_ method: HTTPRequest.Method, _ path: String, _ body: String? = nil, as caller: String? = nil)
-            async throws -> TestKMS.Answer
-        {
-            try await kms.ask(method, "/sys/v1/" + path, body, as: caller ?? admin)
-        }
-
-        struct Request: Decodable {
-            var request_id: String
-            var status: String
-        }
-
-        struct Result: Decodable { var status: Int }
-
-        /// The status of a request that these apps have approved.
-        func approved(
-            _ method: String, _ path: String, _ body: String, by approvers: [TestKMS.TestApp]
-        ) async throws -> Int {
-            let request = try await file(method, path, body)
-            for app in approvers {
-                let answer = try await change(.post, request + "/approve", as: app.authorization)
-                #expect(answer.status == 200, "\(answer.text)")
-            }
-            let result = try await change(.post, request + "/result")
-            #expect(result.headers[.cacheControl] == "no-store")
-            return try result.json(Result.self).status
-        }
-
-        /// The path of a new approval request; by default for a change of the guarded group.
-        func file(_ method: String = "PATCH", _ path: String? = nil, _ body: String = "{}") async throws -> String {
-            let path = path ?? "groups/\(group)"
-            let draft = #"{"method":"\#(method)","operation":"/sys/v1/\#(path)","body":\#(body)}"#
-            let filed = try await change(.post, "approval_requests", draft)
-            #expect(filed.status == 201, "\(filed.text)")
-            return "approval_requests/" + (try filed.json(Request.self).request_id)
-        }
-
-        /// The status of the approval request after a vote.
-        func vote(_ request: String, as caller: String) async throws -> String {
-            try await change(.post, request + "/approve", as: caller).json(Request.self).status
-        }
-
-        /// The app's current API key, as the administrator reads it.
-        func key(of app: TestKMS.TestApp) async throws -> (secret: String, authorization: String) {
-            let answer = try await change(.get, "apps/\(app.id)/credential")
-            let secret = try #require(try answer.json(AppCredentialResponse.self).credential.secret)
-            return (secret, TestKMS.basic(app.id, secret))
-        }
-    }
-
     @Test("an approver's API key is not had without the approval of its groups, by no administrator")
     func credentials() async throws {
         try await TestKMS.run { kms in
@@ -123,10 +49,13 @@ struct ApproverTests {
             let refused = try await board.change(.patch, path, reset)
             #expect(refused.status == 403 && refused.text == KMSError.approvalRequired.message)
             #expect(try await board.change(.patch, path, #"{"first_name":"P"}"#).status == 200)
+            let mark = "approvers_with_assigned_password"
+            try await board.change(.get, "groups/\(group)").expect(200, mark)
             // Their own they change as ever.
             let change = #"{"current_password":"\#(TestKMS.password)","new_password":"a third long one"}"#
             #expect(
                 try await board.change(.post, "users/change_password", change, as: person.authorization).status == 204)
+            #expect(try await !board.change(.get, "groups/\(group)").text.contains(mark))
             #expect(try await board.approved("PATCH", path, reset, by: [board.first]) == 200)
             _ = try await kms.login(person.email, password: "another long one")
         }

@@ -31,10 +31,19 @@ extension TestKMS {
     }
 
     /// The context of such a request. Hummingbird looks for the request's ID in the logger's metadata.
-    static func context() -> KMSContext {
+    static func context(from address: SocketAddress? = nil) -> KMSContext {
         var logger = logger
         logger[metadataKey: "hb.request.id"] = "\(newID())"
-        return KMSContext(source: .init(channel: NIOAsyncTestingChannel(), logger: logger))
+        let channel = NIOAsyncTestingChannel()
+        channel.remoteAddress = address
+        return KMSContext(source: .init(channel: channel, logger: logger))
+    }
+
+    /// The same KMS, for a client with this address.
+    func from(_ address: String) throws -> TestKMS {
+        var kms = self
+        kms.clientAddress = try SocketAddress(ipAddress: address, port: 1)
+        return kms
     }
 
     func ask(_ method: HTTPRequest.Method, _ path: String, _ body: String? = nil, as authorization: String? = nil)
@@ -53,7 +62,8 @@ extension TestKMS {
     ) async throws -> Answer {
         let head = HTTPRequest(
             method: method, scheme: "http", authority: "localhost", path: path, headerFields: headers)
-        let response = try await responder.respond(to: Request(head: head, body: body), context: Self.context())
+        let context = Self.context(from: clientAddress)
+        let response = try await responder.respond(to: Request(head: head, body: body), context: context)
         let collector = Collector()
         try await response.body.write(collector)
         return Answer(status: response.status.code, headers: response.headers, body: collector.body.withLock { $0 })

@@ -6,6 +6,7 @@ import KMSServer
 import KMSStore
 import KMSSupport
 import Logging
+import NIOCore
 import NIOPosix
 import Testing
 
@@ -23,6 +24,8 @@ struct TestKMS {
     let core: KMSCore
     let directory: DataDirectory
     let responder: RouterResponder<KMSContext>
+    /// The source address of the requests.
+    var clientAddress: SocketAddress?
 
     /// - Parameter blocking: where keys are made and passwords hashed.
     static func run(

@@ -1,5 +1,6 @@
 import FortanixAPI
 import FoundationEssentials
+import KMSModel
 import KMSStore
 import Testing
 
@@ -18,14 +19,17 @@ extension TestKMS {
 
     /// - Parameter groups: as in `{"<id>":["GROUPAUDITOR"]}`.
     func person(_ email: String, _ role: AccountRole, groups: String = "{}") async throws -> Person {
-        let admin = try await administrator()
-        let body =
-            #"{"user_email":"\#(email)","user_password":"\#(TestKMS.password)","account_role":["\#(role.rawValue)"],"#
-            + #""add_groups":\#(groups)}"#
-        let made = try await ask(.post, "/sys/v1/users", body, as: admin)
-        #expect(made.status == 201, "\(made.text)")
-        let id = try made.json(User.self).userID
-        try await core.pool.write { try UserStore.setPassword(of: id, hash: try TestDirectory.cheapHash(), in: $0) }
+        // The API would hash the password at its real cost.
+        var user = UserRecord(
+            id: newID(), acctID: try await account(), email: email, passwordHash: try TestDirectory.cheapHash(),
+            createdAt: .now)
+        user.role = role
+        user.isPasswordSetByAdministrator = true
+        try await core.pool.write { [user] db in try UserStore.insert(user, in: db) }
+        let id = user.id
+        if groups != "{}" {
+            try await ask(.patch, "/sys/v1/users/\(id)", #"{"add_groups":\#(groups)}"#, as: administrator()).expect(200)
+        }
         return Person(id: id, email: email, authorization: try await login(email))
     }
 

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+import FoundationEssentials
+import GRDB
+import Glibc
+import KMSStore
+
+/// A file or folder, as a test reads and changes it.
+struct TestFile: Sendable {
+    let path: String
+
+    init(_ path: String) { self.path = path }
+
+    /// A new folder, which the caller removes.
+    static func temporaryFolder() throws -> TestFile {
+        let path = FileManager.default.temporaryDirectory.path + "/kmsd-test-" + newID()
+        try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: false)
+        return TestFile(path)
+    }
+
+    subscript(name: String) -> TestFile { TestFile(path + "/" + name) }
+
+    var content: Data? { try? Data(contentsOf: URL(filePath: path)) }
+    var names: [String] { ((try? FileManager.default.contentsOfDirectory(atPath: path)) ?? []).sorted() }
+
+    var mode: mode_t? {
+        var status = stat()
+        return stat(path, &status) == 0 ? status.st_mode & 0o777 : nil
+    }
+
+    @discardableResult
+    func write(_ content: some Sequence<UInt8>, mode: mode_t = 0o600) throws -> TestFile {
+        try Data(content).write(to: URL(filePath: path))
+        setMode(mode)
+        return self
+    }
+
+    func holds(_ bytes: some Sequence<UInt8>) throws -> Bool {
+        // SQLite searches much faster than unoptimized Swift.
+        try DatabaseQueue().read { db in
+            try Bool.fetchOne(db, sql: "SELECT instr(?, ?) > 0", arguments: [content, Data(bytes)]) ?? false
+        }
+    }
+
+    func setMode(_ mode: mode_t) { chmod(path, mode) }
+    func remove() { try? FileManager.default.removeItem(atPath: path) }
+}
+
+extension DataDirectory {
+    var files: TestFile { TestFile(path) }
+
+    /// Lets another command lock the directory. A lock lasts as long as its process, which is that of all tests.
+    func unlock() { files["kmsd.lock"].remove() }
+}
