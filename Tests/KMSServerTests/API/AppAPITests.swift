@@ -120,6 +120,23 @@ struct AppAPITests {
         }
     }
 
+    @Test("only a setup app deletes itself, and nothing else; each reading of an API key is recorded")
+    func setupApp() async throws {
+        try await TestKMS.run { kms in
+            let app = try await kms.app("web")
+            let other = try await kms.app("other")
+            #expect(try await kms.records(#"API key of app "web" read"#) == 1)
+            let path = "/sys/v1/apps/\(app.id)"
+            try await kms.ask(.delete, path, as: app.authorization).expect(403)
+            let type = #"{"app_type":"\#(ServerAppType.setup)"}"#
+            try await kms.ask(.patch, path, type, as: app.authorization).expect(403)
+            try await kms.ask(.patch, path, type, as: kms.administrator()).expect(200)
+            try await kms.ask(.delete, "/sys/v1/apps/\(other.id)", as: app.authorization).expect(404)
+            try await kms.ask(.patch, path, #"{"role":"admin"}"#, as: app.authorization).expect(403)
+            try await kms.ask(.delete, path, as: app.authorization).expect(204)
+        }
+    }
+
     @Test("groups' administrators manage the apps that are in no other group")
     func groupAdministrators() async throws {
         try await TestKMS.run { kms in

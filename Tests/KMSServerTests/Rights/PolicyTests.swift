@@ -146,4 +146,14 @@ struct PolicyTests {
         #expect(status(PolicyTests.user, .verify, object) == 403)
         #expect(status(PolicyTests.user, .read, object) == 200)
     }
+
+    @Test("in a group with an approval policy, everything needs approval except reading, verifying and creating")
+    func approvals() {
+        var guarded = PolicyTests.user
+        guarded.guardedGroups = ["g"]
+        let object = PolicyTests.object(KeyOperations(KeyOperation.allCases))
+        #expect(Policy.Action.allCases.allSatisfy { status(PolicyTests.user, $0, object) == 200 })
+        let free = Policy.Action.allCases.filter { status(guarded, $0, object) == 200 }
+        #expect(free == [.read, .verify, .macVerify, .attest, .create])
+    }
 }
