@@ -18,6 +18,15 @@ struct ConsoleTests {
         }
     }
 
+    private static let directives: Set<Substring> = [
+        "connect-src 'self'", "form-action 'none'", "base-uri 'none'", "frame-ancestors 'none'",
+        "require-trusted-types-for 'script'",
+    ]
+    private static let isolation: Set<String> = [
+        "referrer-policy: no-referrer", "cross-origin-opener-policy: same-origin",
+        "cross-origin-resource-policy: same-origin",
+    ]
+
     @Test("every file is served as it stands in the folder, and may load nothing from elsewhere")
     func files() async throws {
         try await TestKMS.run { kms in
@@ -31,6 +40,9 @@ struct ConsoleTests {
                 #expect(try answer.text == String(contentsOf: file, encoding: .utf8))
                 let policy = try #require(answer.headers[.contentSecurityPolicy])
                 #expect(policy.hasPrefix("default-src 'none'; script-src 'self';") && !policy.contains("unsafe"))
+                #expect(ConsoleTests.directives.isSubset(of: policy.split(separator: "; ")))
+                #expect(
+                    ConsoleTests.isolation.isSubset(of: answer.headers.map { "\($0.name.canonicalName): \($0.value)" }))
                 #expect(answer.headers[.contentType]?.isEmpty == false)
                 #expect(answer.headers[.xContentTypeOptions] == "nosniff")
                 var headers: HTTPFields = [:]
@@ -104,6 +116,9 @@ struct ConsoleTests {
             #expect(Set(properties.dropFirst()) == wanted)
             let cookie = String(try #require(properties.first))
             let half = String(try #require(cookie.split(separator: "=").last))
+            #expect(cookie.hasPrefix("__Host-"))
+            let stored = try #require(kms.core.sessions.use(half + session.accessToken))
+            #expect(stored.idleLimit == 900)
             let (page, path) = (session.accessToken, "/sys/v1/users/accounts")
             func status(_ bearer: String?, _ cookie: String?) async throws -> Int {
                 try await ConsoleTests.status(kms, .get, path, bearer: bearer, cookie: cookie)

@@ -84,6 +84,47 @@ struct SettingsTests {
         #expect(SettingsTests.complaint("console.idle_seconds = 59\n").contains("from 60 to 86400"))
     }
 
+    @Test("the defaults expose nothing, and a file that others can change is refused")
+    func safety() throws {
+        let defaults = try SettingsTests.load()
+        #expect(defaults.listen == [try ListenAddress("127.0.0.1:8443")] && defaults.retention == AuditRetention())
+        #expect(!defaults.metrics.isPublic && defaults.metrics.listen == nil && !defaults.isStandby)
+        let folder = try TestFile.temporaryFolder()
+        defer { folder.remove() }
+        let file = try folder["kmsd.conf"].write([], mode: 0o646).path
+        let error = #expect(throws: SettingError.self) { try Settings.load(flags: [:], file: file, environment: [:]) }
+        #expect(error?.description.contains("chmod o-w") == true)
+        let directory = DataDirectory(folder.path)
+        try folder["retention.conf"].write("audit.keep_days = 9".utf8)
+        #expect(Settings.retentionProblem(in: directory) == nil)
+        try folder["retention.conf"].write("metrics.public = true".utf8)
+        #expect(Settings.retentionProblem(in: directory)?.contains("not a retention limit") == true)
+    }
+
+    @Test("each limit's setting changes that limit")
+    func limits() throws {
+        let fields: [String: KeyPath<Settings, Int>] = [
+            "body_bytes": \.limits.bodyBytes, "header_field_bytes": \.limits.headerFieldBytes,
+            "header_bytes": \.limits.headerBytes, "header_count": \.limits.headerCount,
+            "connections": \.limits.connections, "connections_per_address": \.limits.connectionsPerAddress,
+            "handshake_seconds": \.limits.handshakeSeconds, "head_seconds": \.limits.headSeconds,
+            "body_seconds": \.limits.bodySeconds, "answer_seconds": \.limits.answerSeconds,
+            "stop_seconds": \.limits.stopSeconds, "login_failures": \.limits.login.failures,
+            "login_wait_seconds": \.limits.login.longestWait, "login_entries": \.limits.login.entries,
+            "all_bodies_bytes": \.limits.allBodiesBytes,
+        ]
+        let flags = fields.map { ("limits." + $0.key, "\(Settings()[keyPath: $0.value] + 1)") }
+        let settings = try SettingsTests.load(flags: Dictionary(uniqueKeysWithValues: flags))
+        #expect(fields.filter { settings[keyPath: $0.value] != Settings()[keyPath: $0.value] + 1 }.keys.sorted() == [])
+        let audit = ["keep_days", "database_megabytes", "archive_days", "archive_megabytes", "management_days"]
+        let file = audit.enumerated().map { "audit.\($1) = \(100 + $0)\n" }.joined()
+        let kept = try SettingsTests.load(file).retention
+        let values = [
+            kept.keepDays, kept.databaseMegabytes, kept.archiveDays, kept.archiveMegabytes, kept.managementDays,
+        ]
+        #expect(values == [100, 101, 102, 103, 104])
+    }
+
     @Test("paths are beside the file")
     func paths() throws {
         let settings = try SettingsTests.load("data = \"data\"\n[tls]\ncertificate = \"/c.pem\"\nkey = \"k.pem\"\n")
