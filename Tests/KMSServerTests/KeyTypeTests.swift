@@ -71,29 +71,31 @@ struct KeyTypeTests {
         }
     }
 
-    @Test(
-        "sizes that no key has are 400",
-        arguments: [
-            (#""obj_type":"AES","key_size":64"#, "128, 192 or 256"), (#""obj_type":"AES","key_size":0"#, "128"),
-            (#""obj_type":"AES","key_size":-128"#, "128"), (#""obj_type":"AES""#, "key_size"),
-            (#""obj_type":"DES3","key_size":64"#, "112 bits"), (#""obj_type":"HMAC","key_size":7"#, "steps of 8"),
-            (#""obj_type":"HMAC","key_size":12"#, "steps of 8"), (#""obj_type":"HMAC","key_size":8200"#, "8192"),
-            (#""obj_type":"DES","key_size":56"#, "not supported"), (#""obj_type":"SECRET","key_size":256"#, "imported"),
-            (#""obj_type":"EC","elliptic_curve":"NistP192""#, "elliptic_curve"), (#""obj_type":"EC""#, "NistP256"),
-            (#""obj_type":"AES","value":"AAAA""#, "3 bytes"),
-            (#""obj_type":"DES3","value":"AAECAwQFBgc=""#, "8 bytes"),
-            (#""obj_type":"AES","key_size":256,"value":"AAAAAAAAAAAAAAAAAAAAAA==""#, "says 256"),
-            (#""obj_type":"DES3","key_size":168,"value":"AAAAAAAAAAAAAAAAAAAAAA==""#, "says 168"),
-        ])
-    func sizes(fields: String, complaint: String) async throws {
+    private static let wrongSizes: [(fields: String, complaint: String)] = [
+        (#""obj_type":"AES","key_size":64"#, "128, 192 or 256"), (#""obj_type":"AES","key_size":0"#, "128"),
+        (#""obj_type":"AES","key_size":-128"#, "128"), (#""obj_type":"AES""#, "key_size"),
+        (#""obj_type":"DES3","key_size":64"#, "112 bits"), (#""obj_type":"HMAC","key_size":7"#, "steps of 8"),
+        (#""obj_type":"HMAC","key_size":12"#, "steps of 8"), (#""obj_type":"HMAC","key_size":8200"#, "8192"),
+        (#""obj_type":"DES","key_size":56"#, "not supported"), (#""obj_type":"SECRET","key_size":256"#, "imported"),
+        (#""obj_type":"EC","elliptic_curve":"NistP192""#, "elliptic_curve"), (#""obj_type":"EC""#, "NistP256"),
+        (#""obj_type":"AES","value":"AAAA""#, "3 bytes"),
+        (#""obj_type":"DES3","value":"AAECAwQFBgc=""#, "8 bytes"),
+        (#""obj_type":"AES","key_size":256,"value":"AAAAAAAAAAAAAAAAAAAAAA==""#, "says 256"),
+        (#""obj_type":"DES3","key_size":168,"value":"AAAAAAAAAAAAAAAAAAAAAA==""#, "says 168"),
+    ]
+
+    @Test("sizes that no key has are 400")
+    func sizes() async throws {
         try await TestKMS.run { kms in
             let app = try await kms.app("web")
-            let answer = try await kms.ask(
-                fields.contains("value") ? .put : .post, "/crypto/v1/keys", #"{"name":"k",\#(fields)}"#,
-                as: app.authorization)
-            #expect(answer.status == 400)
-            #expect(answer.text.contains(complaint), "\(answer.text)")
-            #expect(try await kms.ask(.get, "/crypto/v1/keys", as: app.authorization).text == "[]")
+            for (fields, complaint) in Self.wrongSizes {
+                let answer = try await kms.ask(
+                    fields.contains("value") ? .put : .post, "/crypto/v1/keys", #"{"name":"k",\#(fields)}"#,
+                    as: app.authorization)
+                #expect(answer.status == 400)
+                #expect(answer.text.contains(complaint), "\(answer.text)")
+                #expect(try await kms.ask(.get, "/crypto/v1/keys", as: app.authorization).text == "[]")
+            }
         }
     }
 

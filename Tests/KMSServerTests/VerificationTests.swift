@@ -90,12 +90,13 @@ struct VerificationTests {
         ]
     }
 
-    @Test("names what was changed", arguments: changes.indices)
-    func changed(index: Int) async throws {
-        let (sql, parts) = VerificationTests.changes[index]
+    @Test("names what was changed")
+    func changed() async throws {
         try await VerificationTests.run { kms in
-            let found = try await kms.findings(after: sql)
-            #expect(found.contains { finding in parts.allSatisfy(finding.contains) }, "\(sql): \(found)")
+            for (sql, parts) in VerificationTests.changes {
+                let found = try await kms.findings(after: sql)
+                #expect(found.contains { finding in parts.allSatisfy(finding.contains) }, "\(sql): \(found)")
+            }
             #expect(try await kms.findings(after: "SELECT 1") == [])
         }
     }
@@ -158,17 +159,18 @@ struct VerificationTests {
         ]
     }
 
-    @Test("names what was changed in the audit log, and no more", arguments: auditChanges.indices)
-    func audit(index: Int) async throws {
-        let (sql, beginnings) = VerificationTests.auditChanges[index]
+    @Test("names what was changed in the audit log, and no more")
+    func audit() async throws {
         try await TestKMS.run { kms in
             for number in 2...12 {
                 try await kms.core.audit.record(AuditEvent(system: "number \(number)"))
             }
             try await kms.core.audit.settle()
-            let found = try await kms.findings(after: sql)
-            #expect(found.count == beginnings.count, "\(found)")
-            for (finding, beginning) in zip(found, beginnings) { #expect(finding.hasPrefix(beginning), "\(found)") }
+            for (sql, beginnings) in VerificationTests.auditChanges {
+                let found = try await kms.findings(after: sql)
+                #expect(found.count == beginnings.count, "\(sql): \(found)")
+                for (finding, beginning) in zip(found, beginnings) { #expect(finding.hasPrefix(beginning), "\(found)") }
+            }
         }
     }
 

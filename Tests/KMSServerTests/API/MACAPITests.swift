@@ -88,22 +88,22 @@ struct MACAPITests {
         }
     }
 
-    @Test(
-        "requests that make no sense are refused",
-        arguments: [
-            ("mac", #"{"key":{"name":"h"},"data":"AAAA"}"#, 400, "needs a hash"),
-            ("mac", #"{"key":{"name":"h"},"alg":"SHA256"}"#, 400, "data"),
-            ("mac", #"{"key":{"name":"a"},"alg":"SHA256","data":"AAAA"}"#, 400, "for HMAC keys"),
-            ("mac", #"{"key":{"name":"ec"},"alg":"SHA256","data":"AAAA"}"#, 403, "not allowed"),
-            ("mac", #"{"key":{"name":"v"},"alg":"SHA256","data":"AAAA"}"#, 403, "not allowed"),
-            ("mac", #"{"key":{"name":"none"},"alg":"SHA256","data":"AAAA"}"#, 404, "does not exist"),
-            ("macverify", #"{"key":{"name":"h"},"alg":"SHA256","data":"AAAA"}"#, 400, "mac"),
-            (
-                "macverify", #"{"key":{"name":"h"},"alg":"SHA256","data":"AAAA","mac":"AAAA","digest":"AAAB"}"#, 400,
-                "differ"
-            ),
-        ])
-    func refusals(path: String, body: String, status: Int, complaint: String) async throws {
+    private static let mistakes: [(path: String, body: String, status: Int, complaint: String)] = [
+        ("mac", #"{"key":{"name":"h"},"data":"AAAA"}"#, 400, "needs a hash"),
+        ("mac", #"{"key":{"name":"h"},"alg":"SHA256"}"#, 400, "data"),
+        ("mac", #"{"key":{"name":"a"},"alg":"SHA256","data":"AAAA"}"#, 400, "for HMAC keys"),
+        ("mac", #"{"key":{"name":"ec"},"alg":"SHA256","data":"AAAA"}"#, 403, "not allowed"),
+        ("mac", #"{"key":{"name":"v"},"alg":"SHA256","data":"AAAA"}"#, 403, "not allowed"),
+        ("mac", #"{"key":{"name":"none"},"alg":"SHA256","data":"AAAA"}"#, 404, "does not exist"),
+        ("macverify", #"{"key":{"name":"h"},"alg":"SHA256","data":"AAAA"}"#, 400, "mac"),
+        (
+            "macverify", #"{"key":{"name":"h"},"alg":"SHA256","data":"AAAA","mac":"AAAA","digest":"AAAB"}"#, 400,
+            "differ"
+        ),
+    ]
+
+    @Test("requests that make no sense are refused")
+    func refusals() async throws {
         try await TestKMS.run { kms in
             let app = try await kms.app("web")
             for key in [
@@ -111,9 +111,11 @@ struct MACAPITests {
                 #"{"name":"ec","obj_type":"EC","elliptic_curve":"NistP256"}"#,
                 #"{"name":"v","obj_type":"HMAC","key_size":256,"key_ops":["MACVERIFY"]}"#,
             ] { _ = try await kms.key(key, app) }
-            let answer = try await kms.post(path, body, app)
-            #expect(answer.status == status)
-            #expect(answer.text.contains(complaint), "\(answer.text)")
+            for (path, body, status, complaint) in Self.mistakes {
+                let answer = try await kms.post(path, body, app)
+                #expect(answer.status == status)
+                #expect(answer.text.contains(complaint), "\(answer.text)")
+            }
         }
     }
 

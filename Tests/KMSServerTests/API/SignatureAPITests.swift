@@ -42,34 +42,36 @@ struct SignatureAPITests {
         }
     }
 
-    @Test(
-        "requests that make no sense are 400 with a sentence",
-        arguments: [
-            (#""key":{"name":"rsa"},"hash_alg":"SHA256","hash":"AAAA""#, "has 3 bytes"),
-            (#""key":{"name":"rsa"},"hash_alg":"SHA256""#, "Exactly one"),
-            (#""key":{"name":"rsa"},"hash_alg":"SHA256","hash":"\#(hash(.sha256))","data":"AAAA""#, "Exactly one"),
-            (#""key":{"name":"rsa"},"hash_alg":"MD5","hash":"AAAA""#, "hash_alg"),
-            (#""key":{"name":"rsa"},"hash_alg":7,"hash":"AAAA""#, "hash_alg"),
-            (#""key":{"name":"rsa"},"hash":"AAAA""#, "hash_alg"),
-            (#""key":{"name":"rsa"},"hash_alg":"SHA256","hash":"not base64""#, "hash"),
-            (#""key":{},"hash_alg":"SHA256","hash":"\#(hash(.sha256))""#, "exactly one of"),
-            (#""hash_alg":"SHA256","hash":"\#(hash(.sha256))""#, "exactly one of"),
-            (#""key":{"name":"ec"},"hash_alg":"SHA256","hash":"\#(hash(.sha256))","mode":{"PSS":{}}"#, "RSA keys only"),
-            (#""key":{"name":"ec"},"hash_alg":"SSL3","hash":"\#(hash(.ssl3))""#, "RSA keys only"),
-            (#""key":{"name":"rsa"},"hash_alg":"SSL3","data":"AAAA""#, "SSL3"),
-            (#""key":{"name":"rsa"},"hash_alg":"SHA256","hash":"\#(hash(.sha256))","mode":{}"#, "mode"),
-            (#""key":{"name":"rsa"},"hash_alg":"SHA256","hash":"\#(hash(.sha256))","mode":"PSS""#, "mode"),
-        ])
-    func refusals(body: String, complaint: String) async throws {
+    private static let mistakes: [(body: String, complaint: String)] = [
+        (#""key":{"name":"rsa"},"hash_alg":"SHA256","hash":"AAAA""#, "has 3 bytes"),
+        (#""key":{"name":"rsa"},"hash_alg":"SHA256""#, "Exactly one"),
+        (#""key":{"name":"rsa"},"hash_alg":"SHA256","hash":"\#(hash(.sha256))","data":"AAAA""#, "Exactly one"),
+        (#""key":{"name":"rsa"},"hash_alg":"MD5","hash":"AAAA""#, "hash_alg"),
+        (#""key":{"name":"rsa"},"hash_alg":7,"hash":"AAAA""#, "hash_alg"),
+        (#""key":{"name":"rsa"},"hash":"AAAA""#, "hash_alg"),
+        (#""key":{"name":"rsa"},"hash_alg":"SHA256","hash":"not base64""#, "hash"),
+        (#""key":{},"hash_alg":"SHA256","hash":"\#(hash(.sha256))""#, "exactly one of"),
+        (#""hash_alg":"SHA256","hash":"\#(hash(.sha256))""#, "exactly one of"),
+        (#""key":{"name":"ec"},"hash_alg":"SHA256","hash":"\#(hash(.sha256))","mode":{"PSS":{}}"#, "RSA keys only"),
+        (#""key":{"name":"ec"},"hash_alg":"SSL3","hash":"\#(hash(.ssl3))""#, "RSA keys only"),
+        (#""key":{"name":"rsa"},"hash_alg":"SSL3","data":"AAAA""#, "SSL3"),
+        (#""key":{"name":"rsa"},"hash_alg":"SHA256","hash":"\#(hash(.sha256))","mode":{}"#, "mode"),
+        (#""key":{"name":"rsa"},"hash_alg":"SHA256","hash":"\#(hash(.sha256))","mode":"PSS""#, "mode"),
+    ]
+
+    @Test("requests that make no sense are 400 with a sentence")
+    func refusals() async throws {
         try await TestKMS.run { kms in
             let app = try await kms.app("web")
             for key in [
                 #"{"name":"rsa","obj_type":"RSA","key_size":2048}"#,
                 #"{"name":"ec","obj_type":"EC","elliptic_curve":"NistP256"}"#,
             ] { #expect(try await kms.ask(.post, "/crypto/v1/keys", key, as: app.authorization).status == 201) }
-            let answer = try await kms.ask(.post, "/crypto/v1/sign", "{\(body)}", as: app.authorization)
-            #expect(answer.status == 400)
-            #expect(answer.text.contains(complaint), "\(answer.text)")
+            for (body, complaint) in Self.mistakes {
+                let answer = try await kms.ask(.post, "/crypto/v1/sign", "{\(body)}", as: app.authorization)
+                #expect(answer.status == 400)
+                #expect(answer.text.contains(complaint), "\(answer.text)")
+            }
         }
     }
 

@@ -88,22 +88,25 @@ struct ManagementRecordTests {
         }
     }
 
-    @Test(
-        "verify finds a changed copy",
-        arguments: [
-            "DELETE FROM audit_management WHERE sequence = 1", "DELETE FROM audit_management",
-            "DELETE FROM audit_management WHERE sequence = (SELECT max(sequence) FROM audit_management)",
-            "DELETE FROM audit_management WHERE sequence = (SELECT sequence FROM audit_management LIMIT 1 OFFSET 5)",
-            "UPDATE audit_management SET record = replace(record, 'created', 'deleted')",
-            "UPDATE audit_management SET sequence = 0 WHERE sequence = 1",
-            "UPDATE audit_management SET object_id = 'other' WHERE sequence = 1",
-            "DELETE FROM audit_management; UPDATE audit_link SET copied = 0, last_copy = 0, last_copy_chain = x''",
-        ])
-    func tampering(statement: String) async throws {
+    private static let changes: [String] = [
+        "DELETE FROM audit_management WHERE sequence = 1", "DELETE FROM audit_management",
+        "DELETE FROM audit_management WHERE sequence = (SELECT max(sequence) FROM audit_management)",
+        "DELETE FROM audit_management WHERE sequence = (SELECT sequence FROM audit_management LIMIT 1 OFFSET 5)",
+        "UPDATE audit_management SET record = replace(record, 'created', 'deleted')",
+        "UPDATE audit_management SET sequence = 0 WHERE sequence = 1",
+        "UPDATE audit_management SET object_id = 'other' WHERE sequence = 1",
+        "DELETE FROM audit_management; UPDATE audit_link SET copied = 0, last_copy = 0, last_copy_chain = x''",
+    ]
+
+    @Test("verify finds a changed copy")
+    func tampering() async throws {
         try await TestKMS.run { kms in
             try await Self.fill(kms, count: 100)
             try Self.archive(kms, through: 90)
-            #expect(try await kms.findings(after: statement) != [])
+            #expect(try await kms.findings(after: "SELECT 1") == [])
+            for statement in Self.changes {
+                #expect(try await kms.findings(after: statement) != [], "\(statement)")
+            }
         }
     }
 

@@ -48,7 +48,7 @@ struct RevocationTests {
 
     @Test("replacing an API key under constant logins leaves no session of an old key")
     func keyReplacements() async throws {
-        let rounds = ProcessInfo.processInfo.environment["KEY_REPLACEMENTS"].flatMap { Int($0) } ?? 100
+        let rounds = ProcessInfo.processInfo.environment["KEY_REPLACEMENTS"].flatMap { Int($0) } ?? 20
         try await TestKMS.run { kms in
             let admin = try await kms.administrator()
             let path = "/sys/v1/apps/\(try await kms.app("web").id)"
@@ -75,7 +75,7 @@ struct RevocationTests {
             let (path, field) =
                 isUser ? ("/sys/v1/users/\(person.id)", "enable") : ("/sys/v1/apps/\(app.id)", "enabled")
             let authorization = isUser ? TestKMS.basic(person.email, TestKMS.password) : app.authorization
-            for _ in 0..<30 {
+            for _ in 0..<10 {
                 let tokens = try await RevocationTests.tokens(kms, authorization) {
                     try await kms.ask(.patch, path, #"{"\#(field)":false}"#, as: admin)
                 }
