@@ -7,13 +7,18 @@ import KMSSupport
 import TestTiers
 import Testing
 
-@Suite("Master key", .slow)
+@Suite("Master key")
 struct MasterKeyTests {
     private static let digits = String(repeating: "5a", count: 32)
     private static let passphrase = Secret("a rather long passphrase")
 
     /// A directory whose master key is kept in some way, and nobody has open.
     private func directory(_ kind: NewMasterKey, _ body: (DataDirectory) throws -> Void) throws {
+        if case .file = kind {
+            let directory = try TestDirectory.make()
+            defer { directory.files.remove() }
+            return try body(directory)
+        }
         let path = FileManager.default.temporaryDirectory.path + "/kmsd-test-" + newID()
         defer { try? FileManager.default.removeItem(atPath: path) }
         var initialization = Initialization(directory: DataDirectory(path))
@@ -76,8 +81,26 @@ struct MasterKeyTests {
 
     // MARK: Rotation
 
-    @Test("a rotation that stops after any step leaves what opens", arguments: 0...4, [false, true])
-    func interrupted(steps: Int, passphrase: Bool) throws {
+    @Test("a rotation that stops after any step leaves what opens", arguments: 0...4)
+    func interrupted(steps: Int) throws { try interrupt(after: steps, passphrase: false) }
+
+    @Test("so does a rotation to a key under a passphrase", .slow, arguments: 0...4)
+    func interruptedWithPassphrase(steps: Int) throws { try interrupt(after: steps, passphrase: true) }
+
+    @Test("a rotation refuses the same key, and a file that it would overwrite")
+    func refusedRotation() throws {
+        try directory(.file) { directory in
+            let digits = Secret(try #require(directory.files["master.key"].content).prefix(64))
+            let same = NewMasterKey.variable(digits, name: "X")
+            expectFailure(.usage, "same as the old") { try MasterKeyRotation(directory, from: .init()) { _ in same } }
+            directory.unlock()
+            expectFailure(.cannotCreate, "move that file away") {
+                try MasterKeyRotation(directory, from: MasterKeySource(variable: digits)) { _ in .file }
+            }
+        }
+    }
+
+    private func interrupt(after steps: Int, passphrase: Bool) throws {
         try directory(.file) { directory in
             let old = try Data(contentsOf: URL(filePath: directory.masterKeyFile))
             let new = passphrase ? NewMasterKey.passphrase(MasterKeyTests.passphrase) : .file

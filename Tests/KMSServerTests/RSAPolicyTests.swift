@@ -4,7 +4,7 @@ import KMSModel
 import TestTiers
 import Testing
 
-@Suite("Policies of RSA keys", .slow)
+@Suite("Policies of RSA keys")
 struct RSAPolicyTests {
     private static func oaep(_ hash: String) -> String { #"{"OAEP":{"mgf":{"mgf1":{"hash":"\#(hash)"}}}}"# }
     private static func pss(_ hash: String) -> String { #"{"PSS":{"mgf":{"mgf1":{"hash":"\#(hash)"}}}}"# }
@@ -16,8 +16,7 @@ struct RSAPolicyTests {
     ) async throws -> TestKMS.Answer {
         let rsa = #"{"encryption_policy":\#(encryption),"signature_policy":\#(signature)}"#
         let more = #","key_ops":["SIGN","VERIFY","ENCRYPT","DECRYPT","WRAPKEY","UNWRAPKEY","APPMANAGEABLE"]"#
-        let body = #"{"name":"\#(name)","obj_type":"RSA","key_size":2048,"rsa":\#(rsa)\#(more)}"#
-        return try await kms.ask(.post, "/crypto/v1/keys", body, as: app.authorization)
+        return try await kms.importRSAKey(name, #","rsa":\#(rsa)\#(more)"#, app)
     }
 
     private static func encrypt(_ kms: TestKMS, _ app: TestKMS.TestApp, _ mode: String?) async throws -> TestKMS.Answer
@@ -162,20 +161,22 @@ struct RSAPolicyTests {
         }
     }
 
-    @Test(
-        "a policy that nothing could fit, or that would lose a part, is 400",
-        arguments: [
-            (#"{"oaep":{}}"#, "unknown padding"), (#"{"PSS":{}}"#, "unknown padding"), (#"{}"#, "exactly one name"),
-            (#"{"OAEP":{},"PKCS1_V15":{}}"#, "exactly one name"), (#""OAEP""#, "encryption_policy"),
-            (#"{"OAEP":{"mgf":{"mgf2":{}}}}"#, "mgf1"), (oaep("MD5"), "unknown hash"), (oaep("SSL3"), "unknown hash"),
-            (#"{"OAEP":{"mgf":{"mgf1":{"hash":1}}}}"#, "hash"),
-            (#"{"PKCS1_V15":{"mgf":{"mgf1":{"hash":"SHA1"}}}}"#, "has no mgf"),
-        ])
-    func malformed(padding: String, complaint: String) async throws {
+    private static let wrongPaddings: [(padding: String, complaint: String)] = [
+        (#"{"oaep":{}}"#, "unknown padding"), (#"{"PSS":{}}"#, "unknown padding"), (#"{}"#, "exactly one name"),
+        (#"{"OAEP":{},"PKCS1_V15":{}}"#, "exactly one name"), (#""OAEP""#, "encryption_policy"),
+        (#"{"OAEP":{"mgf":{"mgf2":{}}}}"#, "mgf1"), (oaep("MD5"), "unknown hash"), (oaep("SSL3"), "unknown hash"),
+        (#"{"OAEP":{"mgf":{"mgf1":{"hash":1}}}}"#, "hash"),
+        (#"{"PKCS1_V15":{"mgf":{"mgf1":{"hash":"SHA1"}}}}"#, "has no mgf"),
+    ]
+
+    @Test("a policy that nothing could fit, or that would lose a part, is 400")
+    func malformed() async throws {
         try await TestKMS.run { kms in
             let app = try await kms.app("web")
-            let answer = try await RSAPolicyTests.make(kms, app, encryption: "[\(RSAPolicyTests.entry(padding))]")
-            #expect(answer.status == 400 && answer.text.contains(complaint), "\(answer.text)")
+            for (padding, complaint) in Self.wrongPaddings {
+                let answer = try await RSAPolicyTests.make(kms, app, encryption: "[\(RSAPolicyTests.entry(padding))]")
+                #expect(answer.status == 400 && answer.text.contains(complaint), "\(answer.text)")
+            }
         }
     }
 }

@@ -1,6 +1,7 @@
 import FortanixAPI
 import FoundationEssentials
 import KMSModel
+import KMSStore
 import KMSSupport
 import OpenSSLCrypto
 import TestTiers
@@ -112,51 +113,50 @@ struct CipherAPITests {
         }
     }
 
-    @Test(
-        "parameters that do not belong or do not fit are 400",
-        .slow,
-        arguments: [
-            ("encrypt", #""plain":"AAAA""#, "mode"), ("encrypt", #""mode":"CFB","plain":"AAAA""#, "mode"),
-            ("encrypt", #""mode":"CBC""#, "plain"), ("encrypt", #""mode":"OAEP_MGF1_SHA1","plain":"AAAA""#, "AES"),
-            ("encrypt", #""alg":"RSA","mode":"CBC","plain":"AAAA""#, "alg"),
-            ("encrypt", #""mode":"CBC","iv":"","plain":"AAAA""#, "0 bytes"),
-            ("encrypt", #""mode":"CBC","iv":"AAAA","plain":"AAAA""#, "3 bytes"),
-            ("encrypt", #""mode":"CTR","iv":"AAAAAAAAAAAAAAAA","plain":"AAAA""#, "12 bytes"),
-            ("encrypt", #""mode":"ECB","iv":"AAAAAAAAAAAAAAAAAAAAAA==","plain":"AAAAAAAAAAAAAAAAAAAAAA==""#, "iv"),
-            ("encrypt", #""mode":"ECB","plain":"AAAA""#, "multiple of 16"),
-            ("encrypt", #""mode":"CBCNOPAD","plain":"AAAA""#, "multiple of 16"),
-            ("encrypt", #""mode":"CBC","ad":"AAAA","plain":"AAAA""#, "ad"),
-            ("encrypt", #""mode":"CBC","tag_len":128,"plain":"AAAA""#, "tag_len"),
-            ("encrypt", #""mode":"CBC","label":"AAAA","plain":"AAAA""#, "label"),
-            ("encrypt", #""mode":"GCM","plain":"AAAA""#, "tag_len"),
-            ("encrypt", #""mode":"GCM","tag_len":16,"plain":"AAAA""#, "128 bits"),
-            ("encrypt", #""mode":"GCM","tag_len":100,"plain":"AAAA""#, "128 bits"),
-            ("encrypt", #""mode":"GCM","tag_len":136,"plain":"AAAA""#, "128 bits"),
-            ("encrypt", #""mode":"GCM","tag_len":-8,"plain":"AAAA""#, "128 bits"),
-            ("encrypt", #""mode":"GCM","tag_len":128,"iv":"","plain":"AAAA""#, "0 bytes"),
-            ("encrypt", #""mode":"KW","plain":"AAAA""#, "multiple of 8"),
-            ("encrypt", #""mode":"KWP","plain":"""#, "at least one"),
-            ("decrypt", #""mode":"CBC","cipher":"AAAAAAAAAAAAAAAAAAAAAA==""#, "iv"),
-            ("decrypt", #""mode":"CBC","iv":"AAAAAAAAAAAAAAAAAAAAAA==","cipher":"""#, "multiple of 16"),
-            ("decrypt", #""mode":"CBC","iv":"AAAAAAAAAAAAAAAAAAAAAA==","cipher":"AAAAAAAAAAAAAAAAAAAAAA==""#, "failed"),
-            ("decrypt", #""mode":"GCM","iv":"AAAAAAAAAAAAAAAA","cipher":"AAAA""#, "tag"),
-            ("decrypt", #""mode":"GCM","iv":"AAAAAAAAAAAAAAAA","tag":"AAAA","cipher":"AAAA""#, "3 bytes"),
-            ("decrypt", #""mode":"GCM","iv":"AAAAAAAAAAAAAAAA","tag":"AAAAAA==","cipher":"AAAA""#, "failed"),
-            ("decrypt", #""mode":"KW","cipher":"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA""#, "failed"),
-            ("encrypt/init", #""mode":"ECB""#, "multi-part"), ("encrypt/init", #""mode":"KWP""#, "multi-part"),
-            ("decrypt/init", #""mode":"GCM""#, "iv"), ("encrypt/init", #""mode":"CTR","ad":"AAAA""#, "ad"),
-            ("encrypt/update", #""plain":"AAAA","state":"AAAA""#, "state"),
-            ("encrypt/update", #""plain":"AAAA""#, "state"), ("decrypt/final", #""state":"""#, "state"),
-        ])
-    func refusals(path: String, fields: String, complaint: String) async throws {
+    private static let mistakes: [(path: String, fields: String, complaint: String)] = [
+        ("encrypt", #""plain":"AAAA""#, "mode"), ("encrypt", #""mode":"CFB","plain":"AAAA""#, "mode"),
+        ("encrypt", #""mode":"CBC""#, "plain"), ("encrypt", #""mode":"OAEP_MGF1_SHA1","plain":"AAAA""#, "AES"),
+        ("encrypt", #""alg":"RSA","mode":"CBC","plain":"AAAA""#, "alg"),
+        ("encrypt", #""mode":"CBC","iv":"","plain":"AAAA""#, "0 bytes"),
+        ("encrypt", #""mode":"CBC","iv":"AAAA","plain":"AAAA""#, "3 bytes"),
+        ("encrypt", #""mode":"CTR","iv":"AAAAAAAAAAAAAAAA","plain":"AAAA""#, "12 bytes"),
+        ("encrypt", #""mode":"ECB","iv":"AAAAAAAAAAAAAAAAAAAAAA==","plain":"AAAAAAAAAAAAAAAAAAAAAA==""#, "iv"),
+        ("encrypt", #""mode":"ECB","plain":"AAAA""#, "multiple of 16"),
+        ("encrypt", #""mode":"CBCNOPAD","plain":"AAAA""#, "multiple of 16"),
+        ("encrypt", #""mode":"CBC","ad":"AAAA","plain":"AAAA""#, "ad"),
+        ("encrypt", #""mode":"CBC","tag_len":128,"plain":"AAAA""#, "tag_len"),
+        ("encrypt", #""mode":"CBC","label":"AAAA","plain":"AAAA""#, "label"),
+        ("encrypt", #""mode":"GCM","plain":"AAAA""#, "tag_len"),
+        ("encrypt", #""mode":"GCM","tag_len":16,"plain":"AAAA""#, "128 bits"),
+        ("encrypt", #""mode":"GCM","tag_len":100,"plain":"AAAA""#, "128 bits"),
+        ("encrypt", #""mode":"GCM","tag_len":136,"plain":"AAAA""#, "128 bits"),
+        ("encrypt", #""mode":"GCM","tag_len":-8,"plain":"AAAA""#, "128 bits"),
+        ("encrypt", #""mode":"GCM","tag_len":128,"iv":"","plain":"AAAA""#, "0 bytes"),
+        ("encrypt", #""mode":"KW","plain":"AAAA""#, "multiple of 8"),
+        ("encrypt", #""mode":"KWP","plain":"""#, "at least one"),
+        ("decrypt", #""mode":"CBC","cipher":"AAAAAAAAAAAAAAAAAAAAAA==""#, "iv"),
+        ("decrypt", #""mode":"CBC","iv":"AAAAAAAAAAAAAAAAAAAAAA==","cipher":"""#, "multiple of 16"),
+        ("decrypt", #""mode":"CBC","iv":"AAAAAAAAAAAAAAAAAAAAAA==","cipher":"AAAAAAAAAAAAAAAAAAAAAA==""#, "failed"),
+        ("decrypt", #""mode":"GCM","iv":"AAAAAAAAAAAAAAAA","cipher":"AAAA""#, "tag"),
+        ("decrypt", #""mode":"GCM","iv":"AAAAAAAAAAAAAAAA","tag":"AAAA","cipher":"AAAA""#, "3 bytes"),
+        ("decrypt", #""mode":"GCM","iv":"AAAAAAAAAAAAAAAA","tag":"AAAAAA==","cipher":"AAAA""#, "failed"),
+        ("decrypt", #""mode":"KW","cipher":"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA""#, "failed"),
+        ("encrypt/init", #""mode":"ECB""#, "multi-part"), ("encrypt/init", #""mode":"KWP""#, "multi-part"),
+        ("decrypt/init", #""mode":"GCM""#, "iv"), ("encrypt/init", #""mode":"CTR","ad":"AAAA""#, "ad"),
+        ("encrypt/update", #""plain":"AAAA","state":"AAAA""#, "state"),
+        ("encrypt/update", #""plain":"AAAA""#, "state"), ("decrypt/final", #""state":"""#, "state"),
+    ]
+
+    @Test("parameters that do not belong or do not fit are 400")
+    func refusals() async throws {
         try await TestKMS.run { kms in
             let app = try await kms.app("web")
             // With one of 256 random keys, the CBC case would have valid padding.
             _ = try await kms.key(
                 #"{"name":"k","obj_type":"AES","value":"AAAAAAAAAAAAAAAAAAAAAA=="}"#, app, imported: true)
-            let answer = try await kms.post(path, #"{"key":{"name":"k"},\#(fields)}"#, app)
-            #expect(answer.status == 400)
-            #expect(answer.text.contains(complaint), "\(answer.text)")
+            for (path, fields, complaint) in Self.mistakes {
+                try await kms.post(path, #"{"key":{"name":"k"},\#(fields)}"#, app).expect(400, complaint)
+            }
         }
     }
 
@@ -222,49 +222,50 @@ extension CipherMode {
     }
 }
 
-@Suite("RSA encryption through the API", .slow)
+@Suite("RSA encryption through the API")
 struct RSACipherAPITests {
     static let everything = #","rsa":{"encryption_policy":[{"padding":null}]}"#
 
-    @Test(
-        "every padding, cross-checked with OpenSSL",
-        arguments: [
-            (#"{"PKCS1_V15":{}}"#, RSAPadding.pkcs1V15), (#""PKCS1_V15""#, .pkcs1V15),
-            (#"{"OAEP":{}}"#, .oaep(hash: .sha256, mgf: .sha256)),
-            (#"{"OAEP":{"mgf":null}}"#, .oaep(hash: .sha256, mgf: .sha256)),
-            (#"{"OAEP":{"mgf":{"mgf1":{"hash":"SHA1"}}}}"#, .oaep(hash: .sha1, mgf: .sha1)),
-            (#"{"OAEP":{"mgf":{"mgf1":{"hash":"SHA3_256"}}}}"#, .oaep(hash: .sha3_256, mgf: .sha3_256)),
-            (#""OAEP_MGF1_SHA512""#, .oaep(hash: .sha512, mgf: .sha512)),
-        ])
-    func paddings(mode: String, padding: RSAPadding) async throws {
+    private static let modes: [(mode: String, padding: RSAPadding)] = [
+        (#"{"PKCS1_V15":{}}"#, RSAPadding.pkcs1V15), (#""PKCS1_V15""#, .pkcs1V15),
+        (#"{"OAEP":{}}"#, .oaep(hash: .sha256, mgf: .sha256)),
+        (#"{"OAEP":{"mgf":null}}"#, .oaep(hash: .sha256, mgf: .sha256)),
+        (#"{"OAEP":{"mgf":{"mgf1":{"hash":"SHA1"}}}}"#, .oaep(hash: .sha1, mgf: .sha1)),
+        (#"{"OAEP":{"mgf":{"mgf1":{"hash":"SHA3_256"}}}}"#, .oaep(hash: .sha3_256, mgf: .sha3_256)),
+        (#""OAEP_MGF1_SHA512""#, .oaep(hash: .sha512, mgf: .sha512)),
+    ]
+
+    @Test("every padding, cross-checked with OpenSSL")
+    func paddings() async throws {
         try await TestKMS.run { kms in
             let app = try await kms.app("web")
-            let key = try await kms.key(
-                #"{"name":"r","obj_type":"RSA","key_size":2048\#(RSACipherAPITests.everything)}"#, app)
+            let key = try await kms.importRSAKey("r", Self.everything, app).json(Sobject.self)
             let publicKey = try PublicKey(
                 subjectPublicKeyInfo: Array(try #require(key.pubKey)), in: kms.core.engine.context)
             let plain = Array("hello".utf8)
-            var label: [UInt8] = []
-            if case .oaep = padding { label = [9, 8, 7] }
-            let field = label.isEmpty ? "" : #","label":"\#(base64(label))""#
-            let start = #"{"key":{"name":"r"},"alg":"RSA","mode":\#(mode)\#(field)"#
-            let outside = try publicKey.encrypt(Secret(plain), padding: padding, label: label)
-            let inside = try await kms.post("encrypt", start + #","plain":"\#(base64(plain))"}"#, app)
-                .json(EncryptResponse.self)
-            #expect(inside.cipher.count == 256 && inside.iv == nil && inside.tag == nil)
-            for cipher in [Data(outside), inside.cipher] {
-                let back = try await kms.post("decrypt", start + #","cipher":"\#(base64(cipher))"}"#, app)
-                #expect(try back.json(DecryptResponse.self).plain == Data(plain), "\(back.text)")
+            for (mode, padding) in Self.modes {
+                var label: [UInt8] = []
+                if case .oaep = padding { label = [9, 8, 7] }
+                let field = label.isEmpty ? "" : #","label":"\#(base64(label))""#
+                let start = #"{"key":{"name":"r"},"alg":"RSA","mode":\#(mode)\#(field)"#
+                let outside = try publicKey.encrypt(Secret(plain), padding: padding, label: label)
+                let inside = try await kms.post("encrypt", start + #","plain":"\#(base64(plain))"}"#, app)
+                    .json(EncryptResponse.self)
+                #expect(inside.cipher.count == 256 && inside.iv == nil && inside.tag == nil)
+                for cipher in [Data(outside), inside.cipher] {
+                    let back = try await kms.post("decrypt", start + #","cipher":"\#(base64(cipher))"}"#, app)
+                    #expect(try back.json(DecryptResponse.self).plain == Data(plain), "\(back.text)")
+                }
+                let long = base64([UInt8](repeating: 1, count: 246))
+                let refused = try await kms.post("encrypt", start + #","plain":"\#(long)"}"#, app)
+                #expect(refused.status == 400 && refused.text.contains("at most"))
+                let short = try await kms.post("decrypt", start + #","cipher":"AAAA"}"#, app)
+                #expect(short.status == 400 && short.text.contains("requires 256"))
+                let wrong = base64([UInt8](repeating: 1, count: 256))
+                let failed = try await kms.post("decrypt", start + #","cipher":"\#(wrong)"}"#, app)
+                // PKCS #1 v1.5 may be made to answer something random instead.
+                if padding != .pkcs1V15 { #expect(failed.status == 400 && failed.text.hasPrefix("Decryption failed")) }
             }
-            let long = base64([UInt8](repeating: 1, count: 246))
-            let refused = try await kms.post("encrypt", start + #","plain":"\#(long)"}"#, app)
-            #expect(refused.status == 400 && refused.text.contains("at most"))
-            let short = try await kms.post("decrypt", start + #","cipher":"AAAA"}"#, app)
-            #expect(short.status == 400 && short.text.contains("requires 256"))
-            let wrong = base64([UInt8](repeating: 1, count: 256))
-            let failed = try await kms.post("decrypt", start + #","cipher":"\#(wrong)"}"#, app)
-            // PKCS #1 v1.5 may be made to answer something random instead.
-            if padding != .pkcs1V15 { #expect(failed.status == 400 && failed.text.hasPrefix("Decryption failed")) }
         }
     }
 
@@ -272,8 +273,7 @@ struct RSACipherAPITests {
     func raw() async throws {
         try await TestKMS.run { kms in
             let app = try await kms.app("web")
-            let key = try await kms.key(
-                #"{"name":"r","obj_type":"RSA","key_size":2048\#(RSACipherAPITests.everything)}"#, app)
+            let key = try await kms.importRSAKey("r", Self.everything, app).json(Sobject.self)
             let publicKey = try PublicKey(
                 subjectPublicKeyInfo: Array(try #require(key.pubKey)), in: kms.core.engine.context)
             let plain = [UInt8](repeating: 0, count: 200) + [UInt8](repeating: 5, count: 56)
@@ -286,29 +286,35 @@ struct RSACipherAPITests {
         }
     }
 
-    @Test(
-        "the encryption policy binds",
-        arguments: [
-            ("", #","mode":{"PKCS1_V15":{}}"#, 403), ("", #","mode":{"RAW_DECRYPT":{}}"#, 403), ("", "", 200),
-            (#","rsa":{"encryption_policy":[]}"#, "", 403),
-            (#","rsa":{"encryption_policy":[]}"#, #","mode":{"OAEP":{}}"#, 403),
-            (#","rsa":{"encryption_policy":[{"padding":{"PKCS1_V15":{}}}]}"#, "", 200),
-            (#","rsa":{"encryption_policy":[{"padding":{"PKCS1_V15":{}}}]}"#, #","mode":{"OAEP":{}}"#, 403),
-            (
-                #","rsa":{"encryption_policy":[{"padding":{"OAEP":{}}},{"padding":{"PKCS1_V15":{}}}]}"#,
-                #","mode":{"PKCS1_V15":{}}"#, 200
-            ),
-            (#","rsa":{"encryption_policy":[{}]}"#, #","mode":{"PKCS1_V15":{}}"#, 200),
-            ("", #","mode":"CBC""#, 400), ("", #","mode":{"OAEP":{}},"iv":"AAAA""#, 400),
-            (#","rsa":{"encryption_policy":[{}]}"#, #","mode":{"PKCS1_V15":{}},"label":"AAAA""#, 400),
-            ("", #","mode":{"OAEP":{"mgf":{"mgf1":{"hash":"SSL3"}}}}"#, 400),
-        ])
-    func policy(options: String, mode: String, status: Int) async throws {
+    private static let policies: [(options: String, mode: String, status: Int)] = [
+        ("", #","mode":{"PKCS1_V15":{}}"#, 403), ("", #","mode":{"RAW_DECRYPT":{}}"#, 403), ("", "", 200),
+        (#","rsa":{"encryption_policy":[]}"#, "", 403),
+        (#","rsa":{"encryption_policy":[]}"#, #","mode":{"OAEP":{}}"#, 403),
+        (#","rsa":{"encryption_policy":[{"padding":{"PKCS1_V15":{}}}]}"#, "", 200),
+        (#","rsa":{"encryption_policy":[{"padding":{"PKCS1_V15":{}}}]}"#, #","mode":{"OAEP":{}}"#, 403),
+        (
+            #","rsa":{"encryption_policy":[{"padding":{"OAEP":{}}},{"padding":{"PKCS1_V15":{}}}]}"#,
+            #","mode":{"PKCS1_V15":{}}"#, 200
+        ),
+        (#","rsa":{"encryption_policy":[{}]}"#, #","mode":{"PKCS1_V15":{}}"#, 200),
+        ("", #","mode":"CBC""#, 400), ("", #","mode":{"OAEP":{}},"iv":"AAAA""#, 400),
+        (#","rsa":{"encryption_policy":[{}]}"#, #","mode":{"PKCS1_V15":{}},"label":"AAAA""#, 400),
+        ("", #","mode":{"OAEP":{"mgf":{"mgf1":{"hash":"SSL3"}}}}"#, 400),
+    ]
+
+    @Test("the encryption policy binds")
+    func policy() async throws {
         try await TestKMS.run { kms in
             let app = try await kms.app("web")
-            _ = try await kms.key(#"{"name":"r","obj_type":"RSA","key_size":2048\#(options)}"#, app)
-            let answer = try await kms.post("encrypt", #"{"key":{"name":"r"}\#(mode),"plain":"AAAA"}"#, app)
-            #expect(answer.status == status, "\(answer.text)")
+            var names: [String: String] = [:]
+            for options in Set(Self.policies.map(\.options)) {
+                names[options] = try await kms.importRSAKey(newID(), options, app).json(Sobject.self).name
+            }
+            for (options, mode, status) in Self.policies {
+                let name = try #require(names[options])
+                let answer = try await kms.post("encrypt", #"{"key":{"name":"\#(name)"}\#(mode),"plain":"AAAA"}"#, app)
+                #expect(answer.status == status, "\(answer.text)")
+            }
         }
     }
 }

@@ -8,7 +8,7 @@ import TestTiers
 import Testing
 
 /// Queries of the audit log find what a look at each record finds, whatever the index has of the log.
-@Suite("Searching the audit log", .slow)
+@Suite("Searching the audit log")
 struct AuditSearchTests {
     private static let accounts = ["account 1", "account 2"]
     private static let groups = ["group 1", "group 2", "group 3"]
@@ -111,8 +111,13 @@ struct AuditSearchTests {
         }
     }
 
-    @Test("the same with no index, with one that is not finished, and with a whole one", arguments: [0, 2, 10])
-    func everything(blocks: Int) throws {
+    @Test("the same with no index, with one that is not finished, and with a whole one", .slow, arguments: [0, 2, 10])
+    func everything(blocks: Int) throws { try compare(blocks: blocks, filters: 400) }
+
+    @Test("a sample of those searches, in a log of which the index has a part")
+    func sample() throws { try compare(blocks: 2, filters: 30) }
+
+    private func compare(blocks: Int, filters count: Int) throws {
         let records = AuditSearchTests.records()
         let queue = try AuditSearchTests.database(records)
         try queue.write { db in
@@ -120,13 +125,13 @@ struct AuditSearchTests {
             #expect(isWhole == (blocks == 10))
             #expect(try Int.fetchOne(db, sql: "SELECT count(*) FROM audit_block") == min(blocks, 3))
             var hits = 0
-            for filter in AuditSearchTests.filters() {
+            for filter in AuditSearchTests.filters().prefix(count) {
                 let expected = AuditSearchTests.expected(filter, records)
                 let found = try AuditSearchTests.found(filter, in: db)
                 #expect(found == expected, "\(filter)")
                 hits += expected.count
             }
-            #expect(hits > 50_000)
+            #expect(hits > (count < 400 ? 1_000 : 50_000))
         }
     }
 
@@ -139,7 +144,7 @@ struct AuditSearchTests {
         var items: [Item]
     }
 
-    @Test("totals count the records that a search finds", arguments: [0, 2, 10])
+    @Test("totals count the records that a search finds", .slow, arguments: [0, 2, 10])
     func totals(blocks: Int) throws {
         let records = AuditSearchTests.records()
         let decoder = JSONDecoder()
@@ -158,7 +163,7 @@ struct AuditSearchTests {
         }
     }
 
-    @Test("records that have left the log are not found, and the index forgets them")
+    @Test("records that have left the log are not found, and the index forgets them", .slow)
     func shortened() throws {
         let records = AuditSearchTests.records()
         let queue = try AuditSearchTests.database(records)
@@ -196,7 +201,7 @@ struct AuditSearchTests {
         }
     }
 
-    @Test("the index that is made while appending says what the records say, also after a rollback")
+    @Test("the index that is made while appending says what the records say, also after a rollback", .slow)
     func fromMemory() async throws {
         try await TestKMS.run { kms in
             let (blocks, count, found) = try await kms.core.pool.writeWithoutTransaction { db in
@@ -225,7 +230,7 @@ struct AuditSearchTests {
         }
     }
 
-    @Test("a NUL in an id gives the same index from memory as from the records")
+    @Test("a NUL in an id gives the same index from memory as from the records", .slow)
     func nul() async throws {
         try await TestKMS.run { kms in
             let values = try await kms.core.pool.write { db in
@@ -242,7 +247,7 @@ struct AuditSearchTests {
     private static let endless =
         "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n"
 
-    @Test("while more searches run than there are connections for them, all else answers")
+    @Test("while more searches run than there are connections for them, all else answers", .slow)
     func busy() async throws {
         try await TestKMS.run { kms in
             let app = try await kms.app("web").authorization

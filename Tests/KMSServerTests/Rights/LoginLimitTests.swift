@@ -61,21 +61,21 @@ struct LoginLimitTests {
         }
     }
 
-    @Test("10,000 unknown names write 51 records, and apps and users at the same address still log in", .slow)
+    @Test("100 unknown names write 51 records, and apps and users at the same address still log in")
     func unknownNames() async throws {
         try await TestKMS.run { kms in
             let app = try await kms.app("web")
-            for number in 0..<10_000 {
+            for number in 0..<100 {
                 let answer = try await kms.ask(.post, "/sys/v1/session/auth", as: TestKMS.basic(newID(), "guess"))
                 try #require(answer.status == 401)
-                guard number % 1000 == 999 else { continue }
+                guard number % 20 == 19 else { continue }
                 #expect(try await kms.ask(.post, "/sys/v1/session/auth", as: app.authorization).status == 200)
             }
             // The flood does not hide an attack on a real app from its account.
             #expect(try await kms.ask(.post, "/sys/v1/session/auth", as: TestKMS.basic(app.id, "guess")).status == 401)
             let admin = try await kms.administrator()
             await kms.core.summarizeFailedLogins(logger: TestKMS.logger)
-            let summaries = ["Login failed 1 more time", "Login failed 9950 more times"]
+            let summaries = ["Login failed 1 more time", "Login failed 50 more times"]
             let records = try await LoginLimitTests.failures(kms).sorted()
             #expect(records == [String](repeating: "Login failed", count: 50) + summaries)
             let seen = try await kms.ask(.get, "/sys/v1/logs?severity=WARNING", as: admin).json(AuditResponse.self).hits

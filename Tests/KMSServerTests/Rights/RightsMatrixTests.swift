@@ -8,7 +8,7 @@ import Testing
 
 /// Every route, asked by everybody, about objects in every condition. The statuses that are expected come from
 /// `RightsTable`.
-@Suite("The matrix of rights", .slow)
+@Suite("The matrix of rights")
 struct RightsMatrixTests {
     @Test("no route is without a row")
     func complete() async throws {
@@ -40,15 +40,22 @@ struct RightsMatrixTests {
         }
     }
 
-    @Test("operations with objects: each caller in each state")
-    func objects() async throws {
+    @Test(
+        "operations with objects: each caller with an Active key, and an app with just enough permissions in each state"
+    )
+    func objects() async throws { try await checkObjects { $1 == .active || $0 == .appWithNeeded } }
+
+    @Test("operations with objects: each caller in each state", .slow)
+    func objectsInEachState() async throws { try await checkObjects { _, _ in true } }
+
+    private func checkObjects(_ isAsked: @escaping @Sendable (Caller, Condition) -> Bool) async throws {
         try await TestKMS.run { kms in
             let stage = try await RightsStage(kms)
             for row in RightsTable.objects {
                 try await stage.grant(row.needed, without: row.without)
                 for condition in Condition.allCases {
                     try await stage.place(condition)
-                    for caller in Caller.allCases {
+                    for caller in Caller.allCases where isAsked(caller, condition) {
                         let wanted = RightsMatrixTests.expected(row, caller, condition)
                         let (status, text) = try await RightsMatrixTests.ask(stage, row, caller, condition)
                         #expect(status == wanted, "\(row.route) \(caller) \(condition): \(text)")
