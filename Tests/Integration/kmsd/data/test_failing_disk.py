@@ -12,8 +12,6 @@ from processes import PATIENCE, output_of, run, wait_until
 from kmsd_checks.small_disk import FaultyDisk, small_disk, wait_for_reserve  # noqa: F401 (a fixture)
 from kmsd_checks.steady_work import KEYS, Work
 
-pytestmark = pytest.mark.slow
-
 FULL = (507, "The disk that holds the data directory is full; nothing was stored")
 # SQLite calls a page that the disk does not give out damaged.
 UNREADABLE = (503, "The database is damaged or its disk is failing; run kmsd verify, and restore a backup if necessary")
@@ -35,6 +33,7 @@ def on_disk(new_kms, small_disk, tmp_path):  # noqa: F811
     return kms
 
 
+@pytest.mark.slow
 def test_full_disk(new_kms, small_disk, tmp_path, rest_client):  # noqa: F811
     kms = on_disk(new_kms, small_disk, tmp_path)
     kms.start()
@@ -67,6 +66,7 @@ def test_full_disk(new_kms, small_disk, tmp_path, rest_client):  # noqa: F811
     work.check()
 
 
+@pytest.mark.slow
 def test_refused_changes_do_not_show(new_kms, small_disk, tmp_path, rest_client):  # noqa: F811
     """What was refused on a full disk is not done in memory either, before and after a kill on the full disk."""
     kms = on_disk(new_kms, small_disk, tmp_path)
@@ -107,6 +107,7 @@ def test_refused_changes_do_not_show(new_kms, small_disk, tmp_path, rest_client)
     work.app.expect(403, "POST", f"{path}/sign", {"hash_alg": "SHA256", "data": "AAAA"})
 
 
+@pytest.mark.slow
 def test_start_on_a_full_disk(new_kms, small_disk, tmp_path, rest_client):  # noqa: F811
     """Some room was kept for this: people can log in, and health says what is wrong."""
     kms = on_disk(new_kms, small_disk, tmp_path)
@@ -133,6 +134,7 @@ def test_start_on_a_full_disk(new_kms, small_disk, tmp_path, rest_client):  # no
 
 
 @pytest.mark.parametrize("is_full", [True, False], ids=["full", "read-only"])
+@pytest.mark.slow
 def test_start_on_such_a_disk(new_kms, small_disk, tmp_path, is_full):  # noqa: F811
     """Without room that was kept: one sentence, and nothing is touched. With the disk in order again, all is there."""
     kms = on_disk(new_kms, small_disk, tmp_path)
@@ -166,6 +168,7 @@ def test_start_on_such_a_disk(new_kms, small_disk, tmp_path, is_full):  # noqa: 
     [("pwrite", errno.EIO, BROKEN), ("pwrite", errno.EROFS, BROKEN), ("pwrite", errno.ENOSPC, FULL),
      ("fsync", errno.EIO, BROKEN)],
 )  # fmt: skip
+@pytest.mark.slow
 def test_broken_disk(new_kms, tmp_path, rest_client, call, number, answer):
     kms = new_kms()
     disk = FaultyDisk(tmp_path, kms.data)
@@ -195,7 +198,9 @@ def test_broken_disk(new_kms, tmp_path, rest_client, call, number, answer):
     work.check()
 
 
-@pytest.mark.parametrize("number, answer", [(errno.EIO, BROKEN), (errno.ENOSPC, FULL)])
+@pytest.mark.parametrize(
+    "number, answer", [(errno.EIO, BROKEN), pytest.param(errno.ENOSPC, FULL, marks=pytest.mark.slow)]
+)
 def test_broken_journal(new_kms, tmp_path, rest_client, number, answer):
     """The database can be written, the audit log's journal cannot: nothing is signed, and health and readiness say so."""
     kms = new_kms()
@@ -203,19 +208,26 @@ def test_broken_journal(new_kms, tmp_path, rest_client, number, answer):
     kms.environment = disk.environment
     kms.start()
     work = Work(kms, rest_client)
-    assert work.sign(work.app, 1).status == 200
+    # Only requests with a bearer token take the fast path.
+    session = rest_client(kms, work.bearer())
+    for rest in (work.app, session):
+        assert work.sign(rest, 1).status == 200
     disk.fail("write", number)
-    refused = work.sign(work.app, 2)
-    assert (refused.status, refused.text) == answer
+    for rest in (session, work.app):
+        refused = work.sign(rest, 2)
+        assert (refused.status, refused.text) == answer
     assert health(work.app) == (503, answer[1])
     assert work.app.ask("GET", "/sys/v1/health/ready").status == 503
     disk.repair()
     wait_until(lambda: health(work.app)[0] == 204, "health")
-    assert work.sign(work.app, 3).status == 200
+    for rest in (session, work.app):
+        assert work.sign(rest, 3).status == 200
+    session.close()
     work.check()
 
 
 @pytest.mark.parametrize("is_repaired", [False, True], ids=["broken", "repaired"])
+@pytest.mark.slow
 def test_flushed_audit_log(new_kms, tmp_path, rest_client, is_repaired):
     """With --flush-audit an answer means that its record is on the disk: a power cut leaves it. While the disk does not
     flush, nothing is signed."""
@@ -247,6 +259,7 @@ def test_flushed_audit_log(new_kms, tmp_path, rest_client, is_repaired):
     work.check(in_flight=1)
 
 
+@pytest.mark.slow
 def test_unreadable_disk(new_kms, tmp_path, rest_client):
     """What is not in memory is refused; the log says so once, and not with each request."""
     kms = new_kms()
@@ -275,6 +288,7 @@ def test_unreadable_disk(new_kms, tmp_path, rest_client):
     assert kms.verify().endswith("all is well")
 
 
+@pytest.mark.slow
 def test_faults_by_turns_are_one_outage(new_kms, tmp_path, rest_client):
     """The log names each of them once. The next outage is news again."""
     kms = new_kms()
@@ -295,6 +309,7 @@ def test_faults_by_turns_are_one_outage(new_kms, tmp_path, rest_client):
         assert count_in_log(kms, "storage works again") == outages
 
 
+@pytest.mark.slow
 def test_disk_that_fails_in_the_middle_of_a_list(new_kms, tmp_path, rest_client):
     """The list has begun with status 200, so it is cut off, which the client notices; and the log says why."""
     kms = new_kms()

@@ -30,6 +30,10 @@ class Work:
         self._stop = threading.Event()
         self._failures: list[BaseException] = []
 
+    def bearer(self) -> str:
+        """The authorization of a new session of the app."""
+        return "Bearer " + self.app.expect(200, "POST", "/sys/v1/session/auth").json()["access_token"]
+
     def import_secret(self, rest, number: int):
         name, value = f"secret {number}", base64.b64encode(os.urandom(20_000)).decode()
         self.sent[name] = value
@@ -57,10 +61,14 @@ class Work:
         return answer
 
     def start(self):
-        users = {"import": self.import_secret, "sign": self.sign, "change": self.change}
-        self.threads = [threading.Thread(target=self._go_on, args=(*use, self.authorization)) for use in users.items()]
-        administrator = ("group", self.make_group, self.admin.authorization)
-        self.threads.append(threading.Thread(target=self._go_on, args=administrator))
+        clients = [
+            ("import", self.import_secret, self.authorization),
+            # The module signs with a bearer token, which takes the fast path.
+            ("sign", self.sign, self.bearer()),
+            ("change", self.change, self.authorization),
+            ("group", self.make_group, self.admin.authorization),
+        ]
+        self.threads = [threading.Thread(target=self._go_on, args=client) for client in clients]
         for thread in self.threads:
             thread.start()
 
