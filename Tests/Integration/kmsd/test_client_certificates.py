@@ -8,8 +8,6 @@ import ssl
 import pytest
 from processes import PATIENCE, run
 
-pytestmark = pytest.mark.slow
-
 AUTH = "/sys/v1/session/auth"
 
 
@@ -115,6 +113,7 @@ def test_pinned_certificate(client, make_app, admin):
     assert json.loads(client.login(own)[1])["entity_id"] == app
 
 
+@pytest.mark.slow
 def test_authority(client, make_app):
     app = make_app(by_authority(client.authority, {"subject": [["CN", "web"], ["2.5.4.10", "Example"]]}))
     right = client.leaf("right", "/O=Example/CN=web", "extendedKeyUsage=clientAuth")
@@ -133,6 +132,7 @@ def test_authority(client, make_app):
         assert client.login(identity)[0] == 401, identity
 
 
+@pytest.mark.slow
 def test_authority_whose_key_usage_lacks_certificates(client, make_app):
     """The administrator has chosen it, and released versions took it. Its signature is checked all the same."""
     extensions = ["basicConstraints=critical,CA:TRUE", "keyUsage=digitalSignature"]
@@ -149,6 +149,7 @@ def test_authority_whose_key_usage_lacks_certificates(client, make_app):
     assert client.login(unknown, app)[0] == 401
 
 
+@pytest.mark.slow
 def test_expired_certificates(client, make_app):
     """openssl req cannot date back, so openssl x509 signs what is over before it begins to be asked for."""
     key = client.directory / "old.key"
@@ -165,6 +166,7 @@ def test_expired_certificates(client, make_app):
         assert client.login((certificate, key), app)[0] == 401
 
 
+@pytest.mark.slow
 def test_alternative_names(client, make_app):
     dns = make_app(by_authority(client.authority, {"subject_general": {"dns_name": "Web.example"}}))
     address = make_app(by_authority(client.authority, {"subject_general": {"ip_address": "192.0.2.7"}}))
@@ -174,6 +176,7 @@ def test_alternative_names(client, make_app):
     assert json.loads(client.login(client.leaf("dns", "/CN=x", "subjectAltName=DNS:web.example"))[1])["entity_id"] == dns
 
 
+@pytest.mark.slow
 def test_unknown_certificates_do_no_harm(client, server):
     """Neither to their clients, who log in otherwise, nor to others."""
     key = server.make_app("with-secret")
@@ -198,10 +201,12 @@ def test_unknown_certificates_do_no_harm(client, server):
         ({"trustedca": {"subject": {}, "ca_certificate": "AAAA"}}, "subject_general"),
     ],
 )
+@pytest.mark.slow
 def test_credentials_that_are_none(make_app, credential, part):
     assert part in make_app(credential, 400)
 
 
+@pytest.mark.slow
 def test_address_policy(server, admin):
     key = server.make_app("placed")
     rest = type(admin)(server, f"Basic {key}")
@@ -244,6 +249,7 @@ def hostile(client):
     }
 
 
+@pytest.mark.slow
 def test_hostile_certificates(client, make_app, server):
     """401 for each, and nothing else happens."""
     app = make_app(by_authority(client.authority, {"subject": [["CN", "web"], ["O", "Example"]]}))
@@ -255,6 +261,7 @@ def test_hostile_certificates(client, make_app, server):
     assert " error kmsd" not in server.log.read_text()
 
 
+@pytest.mark.slow
 def test_name_with_a_nul(client, make_app):
     """For a C program `web.example` ends where such a name goes on."""
     app = make_app(by_authority(client.authority, {"subject_general": {"dns_name": "web.example"}}))
@@ -267,6 +274,7 @@ def test_name_with_a_nul(client, make_app):
     assert client.login(good, app)[0] == 200
 
 
+@pytest.mark.slow
 def test_more_than_tls_takes(client, make_app, server):
     """TLS ends the connection of a client that shows more than 16 KiB; of a chain, kmsd looks at the first only."""
     app = make_app(by_authority(client.authority, {"subject": [["CN", "first"]]}))

@@ -11,8 +11,6 @@ from kmsd_api import sum_metric
 from kmsd_checks.fake_clock import Clock
 from processes import clean_environment, run, wait_until
 
-pytestmark = pytest.mark.slow
-
 MINUTE = 60
 PASSWORD = "correct horse battery staple"
 
@@ -73,6 +71,7 @@ def ending_soon(fleet) -> list[str]:
     return sorted(found["name"] for found in fleet.admin("GET", f"/crypto/v1/keys?filter={condition}"))
 
 
+@pytest.mark.slow
 def test_table_compares_reports_with_stored_chains(fleet):
     shop, blog = fleet.add_site("shop.example.com", "www.example.com"), fleet.add_site("blog.example.com")
     unstored, idle = fleet.add_site("own.example.com", chain=None), fleet.add_site("idle.example.com", chain=None)
@@ -107,6 +106,7 @@ def test_table_compares_reports_with_stored_chains(fleet):
     assert unknown["sites"] == unknown["servers"] == []
 
 
+@pytest.mark.slow
 def test_report_describes_only_its_sender(fleet, quiet_server):
     site, victim, renewer = fleet.add_site("victim.example.com"), fleet.add_server("victim"), fleet.add_renewer()
     victim.report()
@@ -151,6 +151,7 @@ def test_readers_see_only_their_groups(fleet, quiet_server):
         assert web.ask("GET", path).status == 403
 
 
+@pytest.mark.slow
 def test_report_is_bounded_text_and_no_audit_record(fleet):
     site, web = fleet.add_site("bounded.example.com"), fleet.add_server("bounded")
     web.report([site.entry(cause="a\n\x1b[2J\u202eb")], host="<b>\r")
@@ -175,6 +176,7 @@ def test_report_is_bounded_text_and_no_audit_record(fleet):
     assert metric(fleet, "kmsd_audit_records") == records
 
 
+@pytest.mark.slow
 def test_one_app_cannot_use_up_the_memory(timed, clock):
     site, greedy, pods = timed.add_site("shop.example.com"), timed.add_server("greedy"), timed.add_server("pods")
 
@@ -199,6 +201,7 @@ def test_one_app_cannot_use_up_the_memory(timed, clock):
     wait_until(lambda: saved(timed)[0] == 0 == metric(timed, "kmsd_fleet_report_bytes"), "the reports are gone")
 
 
+@pytest.mark.slow
 def test_site_problems(fleet):
     def problem(site) -> str:
         return fleet.site_row(site).get("problem", "")
@@ -229,6 +232,7 @@ def test_site_problems(fleet):
     assert problem(single) == "first renews it only for itself, but other servers serve it too"
 
 
+@pytest.mark.slow
 def test_stale_and_silent_servers_raise_alerts(timed, clock):
     site = timed.add_site("shop.example.com")
     wait_for_states(timed, "renewers", missing=1)
@@ -260,6 +264,7 @@ def test_stale_and_silent_servers_raise_alerts(timed, clock):
     wait_for_states(timed, "servers", failing=1, stale=1, silent=1, unreported=1)
 
 
+@pytest.mark.slow
 def test_hosts_that_have_gone_disappear(timed, clock):
     site, pods, only = timed.add_site("shop.example.com"), timed.add_server("pods"), timed.add_server("only")
 
@@ -281,6 +286,7 @@ def test_hosts_that_have_gone_disappear(timed, clock):
 
 
 @pytest.mark.parametrize("end", ["stop", "kill9"])
+@pytest.mark.slow
 def test_restart_raises_no_alert_and_hides_none(timed, clock, end):
     kms, site = timed.kms, timed.add_site("shop.example.com")
     live, dying, dead = (timed.add_server(name) for name in ("live", "dying", "dead"))
@@ -316,6 +322,7 @@ def test_restart_raises_no_alert_and_hides_none(timed, clock, end):
     assert alerts(timed) == {"live": None, "dying": "silent", "dead": "silent", renewer.name: None}
 
 
+@pytest.mark.slow
 def test_backup_has_the_reports(timed, new_kms, tmp_path):
     kms, backup, restored = timed.kms, tmp_path / "backup", new_kms("restored", initialize=False)
     timed.add_site("shop.example.com")
@@ -330,6 +337,7 @@ def test_backup_has_the_reports(timed, new_kms, tmp_path):
         assert admin.expect(200, "GET", TABLE).json() == timed.table()
 
 
+@pytest.mark.slow
 def test_key_list_shows_the_served_expiry(fleet, quiet_server, binaries, tmp_path):
     single = fleet.add_site("self.example.com", renewal="server", adopted_by="self", age_days=88)
     central, new = fleet.add_site("central.example.com"), fleet.add_site("waiting.example.com", chain="placeholder")
@@ -350,6 +358,7 @@ def test_key_list_shows_the_served_expiry(fleet, quiet_server, binaries, tmp_pat
     }
 
 
+@pytest.mark.slow
 def test_outdated_chain_raises_no_false_expiry_alert(timed, clock):
     def wait_for_expiry(time: int, is_expiring: int):
         names = ("kmsd_stored_certificate_expiry_timestamp_seconds", "kmsd_stored_certificate_expiring")

@@ -4,10 +4,6 @@ import base64
 import resource
 from pathlib import Path
 
-import pytest
-
-pytestmark = pytest.mark.slow
-
 PRIME = (1 << 11213) - 1  # a Mersenne prime, so that nothing small divides the modulus
 
 

@@ -2,11 +2,7 @@
 
 import base64
 
-import pytest
-
 from processes import run
-
-pytestmark = pytest.mark.slow
 
 KEYS = "/crypto/v1/keys"
 

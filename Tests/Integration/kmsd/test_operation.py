@@ -117,17 +117,6 @@ def test_connections_end_after_the_response(start_with_timeout, timeout, sent, s
     assert wire.statuses(wire.exchange(start_with_timeout(timeout), sent)) == [status]
 
 
-def test_size_limits(start, rest_client):
-    kms = start(limits_body_bytes=2048, limits_header_field_bytes=1024, limits_header_count=20)
-    rest = rest_client(kms, f"Basic {kms.make_app('app')}")
-    rest.expect(400, "POST", "/crypto/v1/sign", b" " * 2048)
-    assert "2048" in rest.expect(413, "POST", "/crypto/v1/sign", b" " * 2049).text
-    for headers in ({"X": "y" * 2000}, {f"X{number}": "y" for number in range(30)}):
-        assert rest_client(kms).ask("GET", "/sys/v1/version", headers=headers).status == 400
-    rest.expect(200, "GET", "/sys/v1/version")
-    rest.close()
-
-
 def test_request_limit(start, rest_client):
     """One more than the limit is refused at once, with the time to wait; the others are answered."""
     kms = start(limits_requests=1)

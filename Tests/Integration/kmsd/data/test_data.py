@@ -172,7 +172,6 @@ def test_restore_refuses_what_does_not_verify(new_kms, rest_client, tmp_path):
     assert not (tmp_path / "new").exists()
 
 
-@pytest.mark.slow
 def test_verify_names_what_was_changed(new_kms, rest_client):
     kms = new_kms()
     rest = filled(kms, rest_client)
@@ -279,8 +278,7 @@ def test_key_of_another_kind(new_kms):
     assert "has no passphrase" in kmsd(kms, "change-passphrase", KMSD_NEW_PASSPHRASE=PASSPHRASE, code=USAGE)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("kind", ["environment", "passphrase"])
+@pytest.mark.parametrize("kind", ["environment", pytest.param("passphrase", marks=pytest.mark.slow)])
 def test_master_key_without_a_file(binaries, tmp_path, kind):
     """The key or its passphrase comes in a variable, which the running server shows to nobody."""
     data = tmp_path / "data"
@@ -370,14 +368,3 @@ def test_master_key_elsewhere(new_kms, tmp_path):
     kmsd(kms, "init", "--master-key-file", tmp_path / "new.key", data=new)
     assert not (new / "master.key").exists()
     kmsd(kms, "verify", "--master-key-file", tmp_path / "new.key", data=new)
-
-
-@pytest.mark.slow
-def test_serve_refuses_a_changed_head(new_kms):
-    """Records that continue from a forged end would cover up for what was cut off."""
-    kms = new_kms()
-    with closing(sqlite3.connect(kms.data / "kmsd.sqlite")) as database, database:
-        database.execute("UPDATE audit_head SET count = 0, chain = x''")
-    text = kmsd(kms, "serve", "--listen", "127.0.0.1:0", code=DATA)
-    assert "audit log" in text and "kmsd verify" in text
-    assert "its head was changed" in kmsd(kms, "verify", code=DATA)

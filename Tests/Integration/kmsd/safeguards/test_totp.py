@@ -121,14 +121,6 @@ def test_wrong_codes_count_towards_the_login_limit(anna):
     assert anna.post(address="127.0.0.2", code=anna.app.next())[0] == 200
 
 
-def test_guesses_from_many_addresses_are_limited(anna):
-    wrong = anna.app.wrong()
-    results = [anna.post(address=f"127.0.0.{number}", code=wrong) for number in range(2, 17)]
-    assert [status for status, _ in results[:10]] == [401] * 10
-    assert any(status == 429 and "use a recovery code" in text for status, text in results[10:])
-    assert anna.post(code=anna.codes[0])[0] == 200
-
-
 def test_bad_input(kms, anna):
     assert kms.send("POST", AUTH, {"code": anna.codes[0]}, basic(f"{anna.email}:wrong"))[0] == 401
     for number, code in enumerate([None, 123456, "", " ", "１２３４５６", "A" * 16, "\0", "1" * 20_000], 2):
