@@ -15,8 +15,8 @@ package final class FortanixDestination: CopyDestination {
     /// The AES key that wraps the copies, and its transient twin in the KMS.
     private var transport: (value: Secret, key: Sobject)?
 
-    package init(_ target: Target, _ options: ConnectionOptions, group: String?) throws {
-        client = try AdminClient.connect(to: target, options)
+    package init(_ client: AdminClient, group: String?) throws {
+        self.client = client
         try client.requireSigningLogin(
             remedy: "Give the destination's slot the api_key of an app, with the permissions of migration.md.")
         self.group = try client.group(group, option: "--to-group")

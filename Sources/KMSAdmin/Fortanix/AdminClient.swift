@@ -46,8 +46,10 @@ package final class AdminClient {
         try connect(to: try options.target(for: .administration), options)
     }
 
-    package static func connect(to target: Target, _ options: ConnectionOptions) throws -> AdminClient {
-        let client = try AdminClient(target, options: options)
+    package static func connect(
+        to target: Target, _ options: ConnectionOptions, transport: (any HTTPTransport)? = nil
+    ) throws -> AdminClient {
+        let client = try AdminClient(target, options: options, transport: transport)
         switch target.credential {
         case .missing(let failure): throw failure
         case .app(let key):

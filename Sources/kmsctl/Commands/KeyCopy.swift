@@ -65,7 +65,7 @@ struct KeyCopy: ParsableCommand {
         let toGroup = try toGroup ?? (target.isAdministrator ? group.map { try source.group(named: $0).name } : nil)
         let destination: any CopyDestination =
             target.slot.hasFortanixAPI
-            ? try FortanixDestination(target, other, group: toGroup)
+            ? try FortanixDestination(AdminClient.connect(to: target, other), group: toGroup)
             : try BackendDestination(target, other, group: toGroup, isDryRun: dryRun)
         defer { destination.kms.close() }
         if padding.padding != nil, !target.slot.hasFortanixAPI, !destination.kms.hasFixedAlgorithms {
