@@ -21,4 +21,14 @@ struct SlotChoiceTests {
         #expect(choice.index == index && choice.isOwnKMS == isOwnKMS)
         #expect(choice.slot.endpoints == address.map { [$0] } ?? slots[index].endpoints)
     }
+
+    @Test func anotherAddressGetsTheCAOnlyWithItsPins() {
+        var own = Configuration.Slot()
+        own.endpoints = ["https://a"]
+        own.tls.authorities = [1]
+        own.tls.pins = ["pin"]
+        own.tls.serverName = "a"
+        let tls = SlotChoice(among: [own], named: nil, address: "https://other", keepsSettings: false).slot.tls
+        #expect(tls.authorities == [1] && tls.pins == ["pin"] && tls.serverName == nil)
+    }
 }
