@@ -127,7 +127,8 @@ let package = Package(
             name: "TestSupport", dependencies: Layer.admin, path: "Tests/TestSupport", swiftSettings: Compile.tests),
         .testTarget(
             name: "CryptokiTests", dependencies: Layer.testSupport + ["Cryptoki"], swiftSettings: Compile.tests),
-        .testTarget(name: "KMSAdminTests", dependencies: Layer.testSupport, swiftSettings: Compile.tests),
+        .testTarget(
+            name: "KMSAdminTests", dependencies: Layer.testSupport + ["KMSAgents"], swiftSettings: Compile.tests),
         .testTarget(name: "KMSChainsTests", dependencies: Layer.testSupport, swiftSettings: Compile.tests),
         .testTarget(name: "KMSClientTests", dependencies: Layer.testSupport, swiftSettings: Compile.tests),
         .testTarget(

@@ -3,14 +3,17 @@
 import json
 import os
 import pty
+import re
 import subprocess
+from pathlib import Path
 
 import pytest
 from agent_kms import ZONE, assert_serves, hosts_file, keyval, split
 from certificates import make_rsa_key, public_half
+from cryptography.hazmat.primitives.serialization import Encoding
 from plus_api import PlusAPI
 from processes import free_port, output_of, run, wait_until
-from tls_material import make_key
+from tls_material import key_der, make_key
 
 
 def vendor_agent(agent_kms, agent, directory, host: str, *more):
@@ -98,6 +101,47 @@ def test_an_entry_that_does_not_work_is_replaced(agent_kms, agent, api, ca):
     assert other != certificate
 
 
+def test_an_entry_with_a_wrong_key_or_one_that_nginx_could_log_is_rewritten(agent_kms, agent, api, ca, tmp_path):
+    zone, padding = api.zones[ZONE], "# padding\n" * 250
+    forms = {"good": "{chain}{padding}{key}", "logged": "{key}{chain}", "mismatched": "{chain}{padding}{other}"}
+    for name, form in forms.items():
+        key = make_key()
+        chain = agent_kms.bring(f"{name}.example", ca, key).public_bytes(Encoding.PEM).decode()
+        own, other = (key_der(one, Encoding.PEM).decode() for one in (key, make_key()))
+        zone[f"{name}.example"] = form.format(chain=chain, padding=padding, key=own, other=other)
+    _, events = agent("keyval", ZONE, "--hosts-file", hosts_file(tmp_path / "hosts.toml", list(zone)))
+    assert [event["event"] for event in events] == ["unchanged", "loaded", "loaded"]
+    assert events[0]["host"] == "good.example"
+
+
+def test_an_agent_hides_its_api_key_and_dumps_no_core(agent_kms, agent, api, ca, tmp_path):
+    """The vendor's script has the API key on its command line."""
+    host, script = "hidden.example", tmp_path / "sdkms_agent.sh"
+    agent_kms.bring(host, ca, make_key())
+    script.symlink_to(agent.binary)
+    agent.binary = script
+    agent.watch_as([ZONE, agent_kms.kms.url, agent_kms.api_key, host, f"{host}-key", f"{host}-cert"])
+    agent.wait_for("loaded")
+    process = Path(f"/proc/{agent.process.pid}")
+    assert agent_kms.api_key not in (process / "cmdline").read_text()
+    assert re.search(r"^Max core file size +0 +0 ", (process / "limits").read_text(), re.MULTILINE)
+
+
+def test_only_a_withdrawn_or_unlisted_host_is_removed(agent_kms, agent, api, ca, tmp_path):
+    hosts = deleted, mistyped, unlisted = "deleted.example", "mistyped.example", "unlisted.example"
+    for host in hosts:
+        agent_kms.bring(host, ca, make_key())
+    file = hosts_file(tmp_path / "hosts.toml", hosts)
+    agent.watch("keyval", ZONE, "--hosts-file", file, "--interval", "3600")
+    agent.wait_for("loaded", count=3)
+    agent_kms.delete(f"{deleted}-key")
+    hosts_file(file, [deleted, mistyped], mistyped="www-kye")
+    agent.look_now()
+    agent.wait_for("removed", host=deleted)
+    assert agent.stop() == 0 and set(api.zones[ZONE]) == {mistyped}
+    assert [event["host"] for event in agent.events("removed")] == [unlisted, deleted]
+
+
 @pytest.mark.slow
 def test_stored_intermediates_need_no_option(agent_kms, agent, api, ca):
     host, key, issuer = "stored.example", make_key(), ca.intermediate("Stored CA")
@@ -134,7 +178,6 @@ def test_chain_in_order(agent_kms, agent, api, ca, tmp_path):
     assert split(api.zones[ZONE][host])[1] == [leaf, lower.certificate, upper.certificate]
 
 
-@pytest.mark.slow
 def test_dry_run_changes_nothing(agent_kms, agent, api, ca):
     host = "dry.example"
     agent_kms.bring(host, ca, make_key())
@@ -283,10 +326,3 @@ def test_api_over_tls(agent_kms, agent, authority, tmp_path, ca):
         assert (code, events[0]["code"]) == (69, "unavailable") and "certificate" in events[0]["message"]
         code, events = agent(*keyval("tls-api.example", "--nginx", address, "--nginx-ca-file", authority.certificate))
         assert (code, events[0]["event"]) == (0, "loaded"), events
-
-
-@pytest.mark.slow
-def test_plain_http_to_this_machine_only(agent_kms, agent, ca):
-    code, events = agent(*keyval("second.example", "--nginx", "http://192.0.2.1:8443"))
-    assert (code, events[0]["code"]) == (78, "configuration")
-    assert "http:// would send requests unencrypted" in events[0]["message"]

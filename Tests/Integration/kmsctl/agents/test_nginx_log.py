@@ -7,7 +7,7 @@ import base64
 import textwrap
 
 import pytest
-from agent_kms import GROUP, ZONE, assert_serves, certificate_of_this_machine, into, keyval, of, split
+from agent_kms import GROUP, ZONE, certificate_of_this_machine, into, keyval, of, split
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import rsa
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
@@ -171,11 +171,3 @@ def test_nginx_ignores_the_signature_of_a_root(agent_kms, agent, api, serve, tmp
     agent_kms.bring_certificate("old-root", issue_with_sha1(root, "Old root", root.key, tmp_path, authority=True))
     assert agent(*keyval(host, "--chain", "old-root"))[0] == 0
     assert serve(api.zones[ZONE][host], root=root)[0]
-
-
-def test_entry_of_an_older_agent_is_rewritten(agent_kms, agent, api, ca):
-    host, key = "older.example", make_key()
-    certificate = agent_kms.bring(host, ca, key)
-    api.zones[ZONE][host] = key_der(key, Encoding.PEM).decode() + pem(certificate)
-    assert [agent(*keyval(host))[1][0]["event"] for _ in range(2)] == ["loaded", "unchanged"]
-    assert_serves(api.zones[ZONE][host], certificate)

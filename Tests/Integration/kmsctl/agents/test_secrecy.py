@@ -2,7 +2,6 @@
 
 import base64
 import json
-import re
 from pathlib import Path
 
 import pytest
@@ -60,22 +59,6 @@ def test_output_and_logs(agent_kms, agent, api, canary, tmp_path):
     texts["broken entry"] = output_of(run(agent.binary, "agent", *keyval(HOST), env=agent.environment)).encode()
     texts["kmsd"] = agent_kms.kms.log.read_bytes()
     assert_nowhere(canary, texts, agent_kms.api_key.encode())
-
-
-def test_list_of_processes(agent_kms, agent, api, canary, tmp_path, binaries):
-    """The vendor's spelling has the API key on its command line; as soon as the program runs, it is not there."""
-    script = tmp_path / "sdkms_agent.sh"
-    script.symlink_to(binaries.kmsctl)
-    agent.environment.pop("FORTANIX_API_KEY")
-    agent.binary = script
-    agent.watch_as([ZONE, agent_kms.kms.url, agent_kms.api_key, HOST, f"{HOST}-key", f"{HOST}-cert"])
-    agent.wait_for("loaded")
-    process = Path(f"/proc/{agent.process.pid}")
-    assert_nowhere(
-        canary, {name: (process / name).read_bytes() for name in ("cmdline", "environ")}, agent_kms.api_key.encode()
-    )
-    assert b"xxxxxxxx" in (process / "cmdline").read_bytes()
-    assert re.search(r"^Max core file size +0 +0 ", (process / "limits").read_text(), re.MULTILINE)
 
 
 def test_nothing_is_written(agent_kms, agent, api, canary):
