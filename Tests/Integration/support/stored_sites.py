@@ -21,7 +21,7 @@ class SiteGroup:
     def __init__(self, kms, folder: Path):
         self.kms, self.folder, self.ca = kms, folder, make_ca(end=NOW + 999 * DAY)
         self.name = f"group-{uuid.uuid4().hex[:8]}"
-        self.id = kms.json("group", "create", self.name)["group_id"]
+        self.id = kms.ask("POST", "/sys/v1/groups", {"name": self.name})["group_id"]
         self.keys = {}
 
     def own(self, name: str) -> str:
@@ -40,8 +40,8 @@ class SiteGroup:
     def add_key(self, name: str) -> str:
         key = self.own(name)
         self.keys[key] = make_key()
-        file = written(self.folder / f"{key}.key", key_der(self.keys[key]))
-        self.kms.json("key", "import", key, "--file", file, "--group", self.name, "--manageable", "--exportable")
+        body = {"name": key, "obj_type": "EC", "value": encoded(key_der(self.keys[key])), "group_id": self.id}
+        self.kms.ask("PUT", "/crypto/v1/keys", body | {"key_ops": ["SIGN", "VERIFY", "EXPORT", "APPMANAGEABLE"]})
         return key
 
     def store(self, key: str, certificate: x509.Certificate, **record):
@@ -64,6 +64,13 @@ class SiteGroup:
         body = {"name": f"{self.name}-renewer", "obj_type": "OPAQUE", "value": encoded(b"-"), "group_id": self.id}
         body |= {"key_ops": [], "custom_metadata": {"kms-renewer": json.dumps(record)}}
         self.kms.ask("PUT", "/crypto/v1/keys", body)
+
+    def add_app(self, name: str, *permissions: str, **fields) -> str:
+        """Returns its API key."""
+        body = {"name": name, "add_groups": {self.id: permissions}, "default_group": self.id}
+        app = self.kms.ask("POST", "/sys/v1/apps", body | fields)["app_id"]
+        secret = self.kms.ask("GET", f"/sys/v1/apps/{app}/credential")["credential"]["secret"]
+        return encoded(f"{app}:{secret}".encode())
 
     def add_server(self, name: str) -> dict:
         """Returns the server's file."""
