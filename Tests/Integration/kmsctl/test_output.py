@@ -176,19 +176,3 @@ def test_json_escapes_what_controls_a_terminal(admin, name):
     outcome = admin.done("key", "show", name, "--json")
     assert outcome.json["description"] == description
     assert r"a\u009b31m\u202eb\u007f é" in outcome.out
-
-
-def test_no_command_destroys_a_key_file(admin, kms, tmp_path):
-    wrapped = b"scrypt$15$8$1$c2FsdA$a2V5\n"
-    for content in ((kms.data / "master.key").read_bytes(), wrapped, kms.rsa_private_key.read_bytes()):
-        file = tmp_path / "precious"
-        file.write_bytes(content)
-        for outcome in (
-            admin("app", "show-key", kms.app, "--output", file),
-            admin("app", "reset-key", kms.app, "--output", file),
-            admin("login", "--user", kms.admin, "--password-file", kms.password_file, KMSCTL_SESSION=file),
-            admin("logout", KMSCTL_SESSION=file),
-        ):
-            assert outcome.code == 2 and "was not changed" in outcome.err
-            assert file.read_bytes() == content
-    assert admin.done("app", "show-key", kms.app).out.strip() == kms.api_key

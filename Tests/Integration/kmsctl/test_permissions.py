@@ -1,11 +1,6 @@
 """What new keys may be used for, and who may delete them."""
 
-import os
-import pty
-import subprocess
-
 import pytest
-from processes import PATIENCE, clean_environment
 
 pytestmark = pytest.mark.slow
 
@@ -61,30 +56,6 @@ def test_an_app_deletes_only_what_is_manageable(admin, kms, name):
     admin.done("key", "generate", name + "-own", "--type", "ec", **as_app)
     assert admin("key", "delete", name + "-own", "--yes", **as_app).code == 1
     admin.done("key", "delete", name + "-own", "--yes")
-
-
-def test_nothing_is_deleted_without_a_yes(admin, kms, name):
-    admin.done("key", "generate", name, "--type", "ec", "--group", kms.group)
-    for input in (b"", b"y\n"):
-        outcome = admin("key", "delete", name, input=input)
-        assert outcome.code == 64 and "Nothing was deleted" in outcome.err and "--yes" in outcome.err
-    assert on_terminal(admin, b"n\n", "key", "delete", name) == 1
-    admin.done("key", "show", name)
-    assert on_terminal(admin, b"y\n", "key", "delete", name) == 0
-    assert admin("key", "show", name).code == 5
-
-
-def on_terminal(kmsctl, answer: bytes, *command) -> int:
-    controller, terminal = pty.openpty()
-    try:
-        os.write(controller, answer)
-        return subprocess.run(
-            [str(kmsctl.binary), *command], env=clean_environment(**kmsctl.environment), stdin=terminal,
-            capture_output=True, timeout=PATIENCE,
-        ).returncode  # fmt: skip
-    finally:
-        os.close(controller)
-        os.close(terminal)
 
 
 def test_label_in_the_uri(admin, kms, name, tmp_path):

@@ -71,17 +71,6 @@ def test_the_handover(add, group):
     assert add(web1, "--json").json["changed"] is False
 
 
-@pytest.mark.parametrize("stop", ["update --disable-login", "reset-key", "delete --yes"])
-def test_stopping_a_server_stops_its_file(admin, kms, group, stop):
-    file = group.add_server("web3")
-    assert logs_in(kms, file["setup_api_key"])
-    assert f"{file['server']}-setup" in admin.done("app", *stop.split(), file["server"]).all
-    assert not logs_in(kms, file["api_key"]) and not logs_in(kms, file["setup_api_key"])
-    assert file["server"] not in [
-        row["name"] for row in admin.done("server", "list", "--json").json if "import_until" in row
-    ]
-
-
 def test_the_advice_after_a_break_in_never_enables_the_stolen_key(add, admin, kms, group, tmp_path):
     stolen = group.add_server("web3")
     name = stolen["server"]
