@@ -24,8 +24,6 @@ from services.recording_server import RecordingServer
 from services.tls_front import ConnectProxy
 from tls_material import key_der, make_ca, make_key, written
 
-pytestmark = pytest.mark.slow
-
 ID = "00000000-0000-4000-8000-000000000000"
 AGENT = "--output {folder}/agent --allow-disk"
 # The arguments of each command. The last two are kmsctl under other names.
@@ -225,11 +223,13 @@ def leaves(command: dict, path: tuple[str, ...] = ()):
         yield " ".join(path)
 
 
+@pytest.mark.slow
 def test_the_table_has_every_command(binaries):
     found = set(leaves(json.loads(run(binaries.kmsctl, "--experimental-dump-help").stdout)["command"]))
     assert found == {name for name in COMMANDS if not name.startswith("sdkms")} | OFFLINE_COMMANDS
 
 
+@pytest.mark.slow
 def test_the_table_has_every_backend_and_setting(binaries, tmp_path):
     def check(settings: dict):
         file = written(tmp_path / "check.conf", toml(settings | {"api_key": NAMED["aws"].text}).encode())
@@ -243,6 +243,7 @@ def test_the_table_has_every_backend_and_setting(binaries, tmp_path):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("command", "backend"), cases())
 def test_a_credential_reaches_only_its_own_kms(world, command, backend, size):
     own = {name: new_credential(backend) for name in ("A", "B")}
@@ -302,6 +303,7 @@ def test_a_credential_reaches_only_its_own_kms(world, command, backend, size):
         assert {own["B"].trace, named.trace} <= delivered
 
 
+@pytest.mark.slow
 def test_the_variable_without_its_endpoint_stays_away_from_other_slots(world):
     variable = new_credential("fortanix")
     slots = [world.slot("fortanix", "A"), world.slot("fortanix", "B")]
@@ -312,6 +314,36 @@ def test_the_variable_without_its_endpoint_stays_away_from_other_slots(world):
         assert ("FORTANIX_API_KEY is not sent" in output) == (not receivers)
 
 
+def test_each_kind_of_credential_stays_with_its_kms(world):
+    own, variable, token = new_credential("fortanix"), new_credential("fortanix"), new_credential("openbao")
+    url = {name: server.url for name, server in world.servers.items()}
+    slots = [world.slot("fortanix", "A", api_key=own.text), world.slot("fortanix", "B")]
+    traces = {"slot": own.trace, "variable": variable.trace, "token": token.trace}
+    cluster = {"BAO_ADDR": url["home"], "BAO_TOKEN": token.text, "BAO_CACERT": str(world.folder / "ca.pem")}
+    shell = cluster | {"FORTANIX_API_KEY": variable.text, "login": "A"}
+    for options, variables, expected in (
+        # An administrator's command acts as the web server only with --slot.
+        ((), {}, {}),
+        (("--slot", "A"), {}, {"slot": {"A"}}),
+        (("--slot", "A", "--endpoint", url["stranger"]), shell, {}),
+        (("--endpoint", url["B"]), shell, {}),
+        (("--endpoint", url["stranger"]), shell | {"FORTANIX_API_ENDPOINT": url["A"]}, {}),
+        ((), shell, {"variable": {"A"}}),
+        (("--slot", "openbao"), shell, {"token": {"home"}}),
+    ):
+        output = world.run("key list", slots, *options, url="", **variables)
+        reached = {kind: world.reached_by(trace) for kind, trace in traces.items() if world.reached_by(trace)}
+        assert reached == expected, (options, output)
+        assert world.reached_by(world.servers["A"].token) <= {"A"}, options
+
+
+def test_a_broken_configuration_does_not_drop_its_pin(world):
+    url = world.servers["A"].url
+    slot = world.slot("fortanix", "A", pinned_public_keys=[base64.b64encode(bytes(32)).decode()], typo=1)
+    assert "typo" in world.run("login", [slot], "--endpoint", url, "--ca-file", world.folder / "ca.pem", url=url)
+    assert not world.reached_by(PASSWORD.trace)
+
+
 def one_of_each_group(table: list) -> list:
     """The commands of a group, such as `key`, connect alike. `make soak` runs the other cases."""
     chosen = {case.values[0].split()[0]: case for case in table if case.values[1] == "fortanix"}
@@ -320,6 +352,7 @@ def one_of_each_group(table: list) -> list:
     return [case if case in kept else pytest.param(*case.values, marks=pytest.mark.soak) for case in table]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "backend"),
     one_of_each_group(cases(lambda command, backend: backend == "fortanix" or command in FOR_EVERY_BACKEND)),
@@ -391,6 +424,7 @@ def test_every_connection_setting_holds(world, command, backend):
         assert tested >= CONNECTION_SETTINGS
 
 
+@pytest.mark.slow
 def test_a_pin_survives_another_address_and_a_broken_configuration(world):
     url, ca = world.servers["stranger"].url, ("--ca-file", world.folder / "ca.pem")
     plain = world.slot("fortanix", "A")
