@@ -127,6 +127,7 @@ def test_an_agent_hides_its_api_key_and_dumps_no_core(agent_kms, agent, api, ca,
     assert re.search(r"^Max core file size +0 +0 ", (process / "limits").read_text(), re.MULTILINE)
 
 
+@pytest.mark.slow
 def test_only_a_withdrawn_or_unlisted_host_is_removed(agent_kms, agent, api, ca, tmp_path):
     hosts = deleted, mistyped, unlisted = "deleted.example", "mistyped.example", "unlisted.example"
     for host in hosts:

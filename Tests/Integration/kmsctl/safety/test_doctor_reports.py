@@ -92,6 +92,7 @@ def test_remaining_private_keys_and_sites_that_would_fail(doctor, kms, group, ke
     assert missing(findings, report) == [], report
 
 
+@pytest.mark.slow
 def test_the_full_test_touches_no_key_and_its_report_has_no_name(doctor, kms, group, key, last_change, tmp_path):
     kms.ask("PATCH", f"/crypto/v1/keys/{group.objects()[0]['kid']}", {"enabled": False})
     keys = [f"--key={name}" for name in (key, "mistyped", group.add_key("good"))]

@@ -48,6 +48,7 @@ def test_a_renewers_record_is_no_key(refused, group):
     refused("is no key", "key", "delete", f"{group.name}-renewer", "--yes")
 
 
+@pytest.mark.slow
 def test_other_versions_are_named_and_stop_only_on_request(admin, kms, group):
     key = group.add_key("www")
     kms.ask("POST", "/crypto/v1/keys/rekey", {"name": key})
