@@ -59,9 +59,16 @@ package struct NginxProgram: Sendable {
 
     /// Splitting the binary into its strings would take a sixth of the CPU time of `kmsctl status`.
     private static func hasString(startingWith text: String, in binary: [UInt8]) -> Bool {
-        let first = text.utf8.first
-        return binary.indices.dropFirst().contains {
-            binary[$0] == first && binary[$0 - 1] == 0 && binary[$0...].starts(with: text.utf8)
+        guard let first = text.utf8.first else { return false }
+        return binary.withUnsafeBytes { bytes in
+            guard let start = bytes.baseAddress else { return false }
+            var offset = 1
+            while offset < bytes.count, let found = memchr(start + offset, Int32(first), bytes.count - offset) {
+                offset = UnsafeRawPointer(found) - start
+                if bytes[offset - 1] == 0, bytes[offset...].starts(with: text.utf8) { return true }
+                offset += 1
+            }
+            return false
         }
     }
 
