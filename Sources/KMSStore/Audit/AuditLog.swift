@@ -193,7 +193,8 @@ package final class AuditLog: Sendable {
                 }
             }
         } catch {
-            state.withLock { $0.failure = error }
+            // A later commit may have written the records meanwhile. Nothing would then clear the failure.
+            state.withLock { if !$0.isEmpty { $0.failure = error } }
             throw error
         }
     }
