@@ -56,8 +56,9 @@ def assert_is_whole(kms, facts):
 def test_a_released_backup_is_restored(old, release, facts, tmp_path):
     backup = tmp_path / "backup"
     backup.write_bytes(gzip.decompress(base64.b64decode((release / "backup.gz.base64").read_bytes())))
-    master_key = old.data.rename(tmp_path / "lost") / "master.key"
-    run(old.program, "test-backup", "--data", master_key.parent, "--master-key-file", master_key, backup)
+    master_key = shutil.copy(old.data / "master.key", tmp_path)
+    run(old.program, "test-backup", "--data", old.data, "--master-key-file", master_key, backup)
+    old.data.rename(tmp_path / "lost")
     run(old.program, "restore", "--data", old.data, "--master-key-file", master_key, backup)
     old.start()
     try:
