@@ -12,6 +12,8 @@ const OSSL_ITEM error_reasons[] = {
     {ERROR_SEARCH, "the search for the key in the KMS failed"},
     {ERROR_DECRYPTION, "a key in the KMS cannot decrypt"},
     {ERROR_ALGORITHM, "OpenSSL lacks the key's algorithm"},
+    {ERROR_TOKEN, "no such token in the PKCS#11 module"},
+    {ERROR_KEY_ID, "invalid key ID"},
     {0, NULL},
 };
 

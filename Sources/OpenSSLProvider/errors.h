@@ -16,6 +16,8 @@ enum error_reason {
     ERROR_SEARCH,
     ERROR_DECRYPTION,
     ERROR_ALGORITHM,
+    ERROR_TOKEN,
+    ERROR_KEY_ID,
 };
 
 extern const OSSL_ITEM error_reasons[];

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The engine `pkcs11` of an NGINX whose openssl.cnf has none. OpenSSL would load libp11 for that name, so this engine
- * steps aside in the two setups in which libp11 works without an openssl.cnf:
+ * passes keys on to libp11 in the two setups in which libp11 works without an openssl.cnf:
  *
- * - `ssl_engine pkcs11;` initializes libp11.
- * - Red Hat's NGINX initializes each key's engine. The key's URI then names another token, and usually has its PIN.
+ * - `ssl_engine pkcs11;` initializes libp11, which then loads every key.
+ * - Red Hat's NGINX initializes each key's engine. The key's URI then is for another token, and usually has its PIN.
  */
 #define OPENSSL_SUPPRESS_DEPRECATED
 
@@ -12,11 +12,17 @@
 
 #ifndef OPENSSL_NO_ENGINE
 #include <openssl/engine.h>
+#include <openssl/ui.h>
+#include <stdio.h>
 #include <string.h>
+
+#include "References/uri_pin.h"
+#include "errors.h"
 
 /* A libcrypto without engines lacks these functions. */
 #pragma weak ENGINE_add
 #pragma weak ENGINE_by_id
+#pragma weak ENGINE_ctrl_cmd_string
 #pragma weak ENGINE_free
 #pragma weak ENGINE_init
 #pragma weak ENGINE_load_private_key
@@ -35,6 +41,8 @@ static const char id[] = "pkcs11";
 static ENGINE *own;
 static ENGINE *libp11;
 
+static int is_libp11_selected;
+
 /* Loads the engine that OpenSSL would find without ours. Ours stays in OpenSSL's list. */
 static int load_libp11(void) {
     if (libp11 != NULL) return 1;
@@ -50,32 +58,122 @@ static int load_libp11(void) {
 /* Only ENGINE_set_default asks for the ciphers, so this runs when NGINX reads `ssl_engine pkcs11;`. */
 static int yield_to_libp11(ENGINE *engine, const EVP_CIPHER **cipher, const int **ciphers, int wanted) {
     (void)engine, (void)cipher, (void)ciphers, (void)wanted;
-    if (load_libp11() && ENGINE_remove(own) && ENGINE_add(libp11)) ENGINE_set_default(libp11, ENGINE_METHOD_ALL);
+    is_libp11_selected = load_libp11();
+    if (is_libp11_selected) ENGINE_set_default(libp11, ENGINE_METHOD_ALL);
     return 0;
 }
 
-static EVP_PKEY *load_with_libp11(const char *uri, UI_METHOD *method, void *data) {
+/* The arguments of ENGINE_load_private_key. */
+struct request {
+    ENGINE *engine;
+    const char *key_id;
+    UI_METHOD *method;
+    void *data;
+    /* Empty unless the key ID is a URI. */
+    struct uri_pin pin;
+};
+
+static EVP_PKEY *load_from_kms(const struct request *request) {
+    return engine_load_private_key(request->engine, request->key_id, request->method, request->data);
+}
+
+/* libp11 prints the URI of a key that it does not find, so it gets the PIN separately. */
+static EVP_PKEY *load_with_libp11(const struct request *request) {
     static int is_initialized;
     if (!load_libp11()) return NULL;
     if (!is_initialized) is_initialized = ENGINE_init(libp11);
-    return is_initialized ? ENGINE_load_private_key(libp11, uri, method, data) : NULL;
+    if (!is_initialized) return NULL;
+    const char *pin = request->pin.value;
+    if (pin != NULL && pin[0] != '\0' && !ENGINE_ctrl_cmd_string(libp11, "PIN", pin, 0)) return NULL;
+    const char *key_id = pin != NULL ? request->pin.rest : request->key_id;
+    return ENGINE_load_private_key(libp11, key_id, request->method, request->data);
+}
+
+static EVP_PKEY *load_with_selected_libp11(const struct request *request) {
+    EVP_PKEY *key = load_with_libp11(request);
+    if (key != NULL) return key;
+    ERR_raise_data(
+        ERR_LIB_ENGINE, ENGINE_R_NOT_LOADED,
+        "`ssl_engine pkcs11;` selects libp11's engine; if the key is in a KMS, remove that line and restart NGINX");
+    return NULL;
+}
+
+/* libp11 clears the error queue, so the explanation of our failure is raised again if libp11 fails too. */
+static EVP_PKEY *try_libp11_after_failure(const struct request *request) {
+    if (!load_libp11()) return NULL;
+    const char *explanation = "";
+    unsigned long error = ERR_peek_last_error_data(&explanation, NULL);
+    char saved[1024];
+    snprintf(saved, sizeof saved, "%s", explanation);
+    EVP_PKEY *key = load_with_libp11(request);
+    if (key == NULL) ERR_raise_data(ERR_GET_LIB(error), ERR_GET_REASON(error), "%s", saved);
+    return key;
+}
+
+/* Whether the last load has failed before it reached one of our tokens, so that no KMS has got the PIN. */
+static int has_missed_our_tokens(void) {
+    int reason = ERR_GET_REASON(ERR_peek_last_error());
+    return reason == ERROR_TOKEN || reason == ERROR_MODULE || reason == ERROR_KEY_ID;
+}
+
+static EVP_PKEY *load_from_named_token(const struct request *request) {
+    EVP_PKEY *key = load_from_kms(request);
+    if (key != NULL || !has_missed_our_tokens()) return key;
+    return try_libp11_after_failure(request);
+}
+
+static int refuse_prompt(UI *ui) {
+    (void)ui;
+    return 0;
+}
+
+/* A key that the KMS lacks can be on a token that needs no PIN. A mistyped name must not ask for another token's PIN. */
+static EVP_PKEY *load_without_pin(const struct request *request) {
+    EVP_PKEY *key = load_from_kms(request);
+    if (key != NULL) return key;
+    if (has_missed_our_tokens()) return try_libp11_after_failure(request);
+    /* libp11 keeps the method. */
+    static UI_METHOD *silent;
+    if (silent == NULL) silent = UI_create_method("no prompt");
+    if (silent == NULL || UI_method_set_opener(silent, refuse_prompt) != 0) return NULL;
+    struct request unattended = *request;
+    unattended.method = silent;
+    return try_libp11_after_failure(&unattended);
+}
+
+/* A password is usually another token's. The KMS gets it only if libp11 does not find the key. */
+static EVP_PKEY *load_with_password(const struct request *request) {
+    EVP_PKEY *key = load_with_libp11(request);
+    return key != NULL ? key : load_from_kms(request);
+}
+
+static EVP_PKEY *choose_and_load(const struct request *request) {
+    if (is_libp11_selected) return load_with_selected_libp11(request);
+    if (request->pin.rest == NULL) return load_from_kms(request);
+    if (request->pin.names_token) return load_from_named_token(request);
+    switch (request->pin.kind) {
+        case URI_WITHOUT_PIN: return load_without_pin(request);
+        case URI_WITH_PASSWORD: return load_with_password(request);
+        case URI_WITH_KMS_CREDENTIAL: break;
+    }
+    return load_from_kms(request);
 }
 
 static EVP_PKEY *load_key(ENGINE *engine, const char *key_id, UI_METHOD *method, void *data) {
+    struct request request = {engine, key_id, method, data, {0}};
     int is_uri = key_id != NULL && strncmp(key_id, "pkcs11:", strlen("pkcs11:")) == 0;
-    if (!is_uri) return engine_load_private_key(engine, key_id, method, data);
-    /* Another token's PIN is not for the KMS, and that token's key must not wait for the KMS. */
-    int has_pin = strstr(key_id, "pin-value=") != NULL || strstr(key_id, "pin-source=") != NULL;
-    EVP_PKEY *key = NULL;
+    int is_valid = !is_uri || uri_pin_split(key_id, &request.pin);
     ERR_set_mark();
-    if (has_pin) key = load_with_libp11(key_id, method, data);
-    if (key == NULL) key = engine_load_private_key(engine, key_id, method, data);
-    if (key == NULL && !has_pin) key = load_with_libp11(key_id, method, data);
+    /* Our engine explains an invalid URI without repeating it. */
+    EVP_PKEY *key = is_valid ? choose_and_load(&request) : load_from_kms(&request);
     if (key != NULL) {
         ERR_pop_to_mark();
     } else {
         ERR_clear_last_mark();
+        /* The key ID is a part of NGINX's copy of the directive, which NGINX now logs and discards. */
+        if (is_uri) uri_pin_hide((char *)key_id);
     }
+    uri_pin_clear(&request.pin);
     return key;
 }
 

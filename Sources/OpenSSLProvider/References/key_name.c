@@ -60,6 +60,12 @@ static int take_text(const char *attribute, size_t length, const char *prefix, c
     return *text != NULL;
 }
 
+char *key_name_attribute_text(const char *attribute, size_t length) {
+    char *text = NULL;
+    take_text(attribute, length, "", &text);
+    return text;
+}
+
 static int take_public_key(const char *attribute, size_t length, struct key_name *name) {
     char *base64 = NULL;
     if (name->public_key != NULL || length > INT_MAX || !take_text(attribute, length, "", &base64)) return 0;

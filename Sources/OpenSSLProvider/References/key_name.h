@@ -37,6 +37,9 @@ int key_name_parse_for_engine(const char *text, struct key_name *name);
  */
 char *key_name_uri(const struct key_name *name, const unsigned char *public_key, size_t length);
 
+/* The decoded value of a URI's attribute `name=value`, for OPENSSL_clear_free. NULL: it is no text, or memory is short. */
+char *key_name_attribute_text(const char *attribute, size_t length);
+
 void key_name_clear(struct key_name *name);
 
 #endif

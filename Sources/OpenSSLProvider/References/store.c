@@ -102,7 +102,7 @@ static int load(
     if (address->name.label == NULL && address->name.id == NULL) {
         /* The key ID can contain a PIN, so the message does not repeat it. */
         return raise_error(
-            address->provider, ERROR_KEY,
+            address->provider, ERROR_KEY_ID,
             "the engine's key ID is invalid; write label_NAME, id_HEX, slot_1-label_NAME or a pkcs11: URI with object"
             " or id, as `kmsctl key show NAME` prints it");
     }

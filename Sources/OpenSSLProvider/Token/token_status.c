@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "../errors.h"
+#include "credential.h"
 
 enum { SHOWN_NAME_SIZE = 200 };
 
@@ -25,16 +26,21 @@ static int explain_module(const struct provider *provider, enum error_reason rea
         provider, reason, "the module returned 0x%lx; its log says why, and `kmsctl doctor` tests each step", code);
 }
 
-static int explain_login(
-    const struct provider *provider, const struct key_name *name, const char *pin_setting, CK_RV code) {
+/* The settings that can have given the credential of a login. */
+static const char *credential_settings(const struct key_name *name) {
+    if (name->pin != NULL) return "the engine's PIN, or api_key in the module's configuration";
+    if (credential()[0] != '\0') return "CLOUDHSM_PIN, or api_key in the module's configuration";
+    return "api_key in the module's configuration";
+}
+
+static int explain_login(const struct provider *provider, const struct key_name *name, CK_RV code) {
+    const char *pin_setting = credential_settings(name);
     char shown[SHOWN_NAME_SIZE];
     switch (code) {
         case CKR_PIN_INCORRECT:
         case CKR_PIN_LEN_RANGE:
             return raise_error(
-                provider, ERROR_LOGIN,
-                "the KMS does not accept the API key for the key \"%s\"; correct %s, or api_key in the module's"
-                " configuration",
+                provider, ERROR_LOGIN, "the KMS does not accept the API key for the key \"%s\"; correct %s",
                 show(name, shown), pin_setting);
         case CKR_PIN_LOCKED:
             return raise_error(
@@ -97,22 +103,21 @@ static int explain_missing_key(const struct provider *provider, const struct key
 static int explain_missing_slot(const struct provider *provider, const struct key_name *name) {
     if (name->token == NULL) {
         return raise_error(
-            provider, ERROR_KEY, "the module has no slot %lu; `kmsctl key show NAME` prints the key's URI", name->slot);
+            provider, ERROR_TOKEN, "the module has no slot %lu; `kmsctl key show NAME` prints the key's URI", name->slot);
     }
     return raise_error(
-        provider, ERROR_KEY, "no slot of the module has the label \"%.64s\"; %s", name->token,
+        provider, ERROR_TOKEN, "no slot of the module has the label \"%.64s\"; %s", name->token,
         name->is_for_engine ? "`kmsctl key show NAME` prints the key's URI"
                             : "restart the program if the slot is new, or recreate the key reference with"
                               " `kmsctl key reference NAME`");
 }
 
 int token_status_explain(const struct provider *provider, const struct key_name *name, struct token_status status) {
-    const char *pin_setting = name->pin != NULL ? "the engine's PIN" : "CLOUDHSM_PIN";
     switch (status.kind) {
         case TOKEN_OK: break;
         case TOKEN_NO_KEY: return explain_missing_key(provider, name);
         case TOKEN_NO_SLOT: return explain_missing_slot(provider, name);
-        case TOKEN_LOGIN_FAILED: return explain_login(provider, name, pin_setting, status.code);
+        case TOKEN_LOGIN_FAILED: return explain_login(provider, name, status.code);
         case TOKEN_SEARCH_FAILED: return explain_search(provider, name, status.code);
         case TOKEN_NO_ALGORITHM: return key_kind_explain_unavailable(provider, &key_kinds[status.code]);
         case TOKEN_NO_ENDPOINT:
