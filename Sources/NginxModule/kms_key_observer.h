@@ -11,7 +11,10 @@
 
 enum { KMS_DIGEST_SIZE = 32 };
 
-/* A key whose reference contains its public key. The pointers are valid only during the call. */
+/*
+ * A key that was found, or a missing key whose reference contains its public key.
+ * The pointers are valid only during the call.
+ */
 struct kms_observed_key {
     const char *label;
     const char *slot_label;

@@ -8,7 +8,7 @@ import KMSSupport
 /// What a running NGINX has loaded, as far as no handshake shows it.
 ///
 /// The NGINX module writes a file of digests beside the PID file: first that of kms-pkcs11.conf, and then one for each
-/// key reference (`NginxModule/ngx_kms_state.c`).
+/// key (`NginxModule/ngx_kms_state.c`).
 package final class LoadedState {
     private let configuration: NginxConfiguration
     private let process: NginxProcess
@@ -18,7 +18,8 @@ package final class LoadedState {
     private lazy var lacksReferences: Bool = {
         guard let digests else { return false }
         let named = configuration.keys.compactMap { KeySource($0, in: configuration).reference?.publicKey }
-        return Set(digests.dropFirst()).count < Set(named).count
+        let engineKeys = configuration.keys.filter { KeySource(withoutFile: $0)?.isInKMS == true }
+        return Set(digests.dropFirst()).count < Set(named).count + Set(engineKeys).count
     }()
 
     private static var digestSize: Int { 32 }
@@ -45,7 +46,7 @@ package final class LoadedState {
         guard let loaded = digests?.first else {
             let hasEngineKey = configuration.keys.contains { KeySource(withoutFile: $0)?.isInKMS == true }
             guard digests == nil || hasEngineKey else { return false }
-            // Without the NGINX module, or with only an engine's keys, a change is visible only until the next reload.
+            // Without the NGINX module, or with only libp11's keys, a change is visible only until the next reload.
             guard let file = settings.path, hasChanged(file) else { return false }
             return process.libraries.contains { $0.hasSuffix("kms_pkcs11.so") }
         }

@@ -2,6 +2,7 @@
 #include "observer.h"
 
 #include <openssl/evp.h>
+#include <openssl/x509.h>
 #include <string.h>
 
 #include "module.h"
@@ -62,14 +63,30 @@ static int hash(const struct provider *provider, const void *data, size_t length
     return EVP_Q_digest(provider->library, "SHA256", NULL, data, length, digest, NULL);
 }
 
+static int report(
+    const struct provider *provider, const struct kms_loading *loading, struct kms_observed_key *key,
+    const CK_SLOT_ID *slots, CK_ULONG count) {
+    int is_done = hash(provider, key->public_key, key->public_key_length, key->key);
+    memcpy(key->access, key->key, KMS_DIGEST_SIZE);
+    for (CK_ULONG index = 0; is_done && index < count; index++) {
+        unsigned char pair[KMS_DIGEST_SIZE + KMS_IDENTITY_SIZE];
+        memcpy(pair, key->access, KMS_DIGEST_SIZE);
+        is_done = loading->get_identity(slots[index], pair + KMS_DIGEST_SIZE) == CKR_OK &&
+            hash(provider, pair, sizeof pair, key->access);
+    }
+    return is_done && current.observer(current.data, key);
+}
+
 struct token_status observer_report(
-    const struct provider *provider, const struct key_name *name, const CK_SLOT_ID *slots, CK_ULONG count,
-    struct token_status status) {
+    const struct provider *provider, const struct key_name *name, const EVP_PKEY *public_half, const CK_SLOT_ID *slots,
+    CK_ULONG count, struct token_status status) {
     const struct kms_loading *loading = observed_module();
     /* Under a policy that names single keys, the KMS denies the search for a removed key. */
     int is_missing =
         status.kind == TOKEN_NO_KEY || (status.kind == TOKEN_SEARCH_FAILED && status.code == CKR_FUNCTION_FAILED);
-    if (loading == NULL || name->public_key == NULL || (status.kind != TOKEN_OK && !is_missing)) return status;
+    /* A missing key can load only if its name contains the public key. */
+    int can_load = status.kind == TOKEN_OK || (is_missing && name->public_key != NULL);
+    if (loading == NULL || !can_load) return status;
 
     struct kms_observed_key key = {
         .label = name->label != NULL ? name->label : "(no name)",
@@ -78,14 +95,14 @@ struct token_status observer_report(
         .public_key = name->public_key,
         .public_key_length = name->public_key_length,
         .is_missing = is_missing};
-    int is_done = hash(provider, name->public_key, name->public_key_length, key.key);
-    memcpy(key.access, key.key, KMS_DIGEST_SIZE);
-    for (CK_ULONG index = 0; is_done && index < count; index++) {
-        unsigned char pair[KMS_DIGEST_SIZE + KMS_IDENTITY_SIZE];
-        memcpy(pair, key.access, KMS_DIGEST_SIZE);
-        is_done = loading->get_identity(slots[index], pair + KMS_DIGEST_SIZE) == CKR_OK &&
-            hash(provider, pair, sizeof pair, key.access);
+    unsigned char *found = NULL;
+    if (key.public_key == NULL) {
+        int length = i2d_PUBKEY(public_half, &found);
+        key.public_key = found;
+        key.public_key_length = length > 0 ? (unsigned long)length : 0;
     }
-    if (is_done && current.observer(current.data, &key)) return (struct token_status){TOKEN_OK, CKR_OK};
+    int is_reported = key.public_key != NULL && report(provider, loading, &key, slots, count);
+    OPENSSL_free(found);
+    if (is_reported) return (struct token_status){TOKEN_OK, CKR_OK};
     return (struct token_status){TOKEN_SEARCH_FAILED, CKR_HOST_MEMORY};
 }

@@ -15,7 +15,7 @@ void observer_refresh_unobserved(void);
 
 /* Reports a lookup in `slots` to the observer, if there is one. Returns the status that the load has then. */
 struct token_status observer_report(
-    const struct provider *provider, const struct key_name *name, const CK_SLOT_ID *slots, CK_ULONG count,
-    struct token_status status);
+    const struct provider *provider, const struct key_name *name, const EVP_PKEY *public_half, const CK_SLOT_ID *slots,
+    CK_ULONG count, struct token_status status);
 
 #endif

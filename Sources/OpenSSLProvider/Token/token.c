@@ -145,7 +145,8 @@ static struct token_status find(const struct lookup *lookup) {
         if (status.kind == TOKEN_OK || result.kind == TOKEN_NO_SLOT || result.kind == TOKEN_NO_KEY) result = status;
     }
     if (result.code != CKR_DEVICE_ERROR) atomic_store(&lookup->key->is_refused, result.kind != TOKEN_OK);
-    return lookup->loading != NULL ? observer_report(lookup->provider, name, slots, searched, result) : result;
+    if (lookup->loading == NULL) return result;
+    return observer_report(lookup->provider, name, *lookup->public_half, slots, searched, result);
 }
 
 int token_load(
