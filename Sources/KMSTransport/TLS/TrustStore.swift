@@ -10,12 +10,14 @@ final class TrustStore: @unchecked Sendable {
     let pointer: OpaquePointer
     /// One of them in PEM form; nil when there is none.
     let example: Secret?
+    private let unparsed: UnparsedCertificates = UnparsedCertificates()
     private let lastAdded: Locked<[UInt8]> = Locked([])
 
     struct Source {
         /// PEM certificates, at least one.
         var pem: [UInt8]
-        /// Whether an unreadable certificate is an error; a system's collection may have a few.
+        /// Whether each certificate is parsed now, and an unreadable one is an error. A system's collection may have a few
+        /// of those, and its certificates are parsed when a chain needs them.
         var isStrict: Bool
     }
 
@@ -24,9 +26,11 @@ final class TrustStore: @unchecked Sendable {
         pointer = store
         // As libcurl: an intermediate or server certificate in the file is trusted as it is.
         X509_STORE_set_flags(store, UInt(X509_V_FLAG_PARTIAL_CHAIN))
+        guard unparsed.attach(to: store) else { throw TrustStore.failure("out of memory") }
         var example: Secret?
         for source in sources {
-            guard let first = try TrustStore.add(source.pem, to: store, isStrict: source.isStrict) else {
+            let later = source.isStrict ? nil : unparsed
+            guard let first = try TrustStore.add(source.pem, to: store, isStrict: source.isStrict, later: later) else {
                 throw TrustStore.failure("no certificate found")
             }
             example = first
@@ -43,33 +47,51 @@ final class TrustStore: @unchecked Sendable {
 
     deinit { X509_STORE_free(pointer) }
 
+    /// - Parameter later: gets the certificates after the first readable one.
     /// - Returns: the first certificate; nil: there is none.
     private static func add(
-        _ pem: [UInt8], to store: OpaquePointer, isStrict: Bool
+        _ pem: [UInt8], to store: OpaquePointer, isStrict: Bool, later: UnparsedCertificates? = nil
     ) throws(TransportError) -> Secret? {
+        ERR_set_mark()
+        defer { ERR_pop_to_mark() }
+        var first: Secret?
+        for (index, der) in try blocks(in: pem).enumerated() {
+            if let later, let der, first != nil {
+                later.append(der)
+            } else if let certificate = der.flatMap(UnparsedCertificates.parse) {
+                X509_STORE_add_cert(store, certificate)
+                if first == nil { first = text(of: certificate) }
+                X509_free(certificate)
+            } else if isStrict {
+                throw failure("certificate \(index + 1) cannot be read")
+            }
+        }
+        return first
+    }
+
+    /// The content of each certificate block, or nil for a damaged block.
+    private static func blocks(in pem: [UInt8]) throws(TransportError) -> [[UInt8]?] {
         try pem.withBytes { bytes throws(TransportError) in
             guard let length = Int32(exactly: bytes.count), let input = BIO_new_mem_buf(bytes.baseAddress, length)
             else {
                 throw failure("the input is empty or too large")
             }
             defer { BIO_free_all(input) }
-            var first: Secret?
-            for number in 1...maximumCertificates {
+            var blocks: [[UInt8]?] = []
+            while blocks.count < maximumCertificates {
+                var content: UnsafeMutablePointer<UInt8>?
+                var count = 0
                 ERR_set_mark()
-                let certificate = PEM_read_bio_X509_AUX(input, nil, nil, nil)
+                // This label also selects ordinary certificates.
+                let isRead = PEM_bytes_read_bio(&content, &count, nil, PEM_STRING_X509_TRUSTED, input, nil, nil) == 1
                 let error = ERR_peek_last_error()
                 ERR_pop_to_mark()
-                if let certificate {
-                    X509_STORE_add_cert(store, certificate)
-                    if first == nil { first = text(of: certificate) }
-                    X509_free(certificate)
-                } else if Int32(truncatingIfNeeded: error & 0x7F_FFFF) == PEM_R_NO_START_LINE {
-                    break  // The reason is in bits 0–22; this one is how the end of the input looks.
-                } else if isStrict {
-                    throw failure("certificate \(number) cannot be read")
-                }
+                // The reason is in bits 0–22; this one is how the end of the input looks.
+                if !isRead, Int32(truncatingIfNeeded: error & 0x7F_FFFF) == PEM_R_NO_START_LINE { break }
+                blocks.append(isRead ? Array(UnsafeBufferPointer(start: content, count: count)) : nil)
+                if isRead { CRYPTO_free(content, nil, 0) }
             }
-            return first
+            return blocks
         }
     }
 
