@@ -59,10 +59,7 @@ extension OpenBaoTransit {
         if let set = ParameterSet.of(type.type, bits: type.bits), let bytes = Data(base64Encoded: text) {
             return try set.subjectPublicKeyInfo(Array(bytes))
         }
-        guard let key = try KeyFile(Secret(text), in: context).publicKeys.first else {
-            throw CryptoError("the public key is missing")
-        }
-        return key
+        return try PublicKey.subjectPublicKeyInfo(pem: text, in: context)
     }
 
     /// The key's own certificate has its label and id. Those of the issuers follow it, under labels of their own.

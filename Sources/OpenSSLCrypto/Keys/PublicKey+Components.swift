@@ -54,7 +54,7 @@ extension PublicKey {
         _ = try kind()
     }
 
-    private static func rsa(
+    static func rsa(
         modulus: [UInt8], exponent: [UInt8], in context: LibraryContext
     ) throws(CryptoError) -> OpaquePointer {
         let modulus = try BigNumber(modulus)
@@ -70,7 +70,7 @@ extension PublicKey {
         return key
     }
 
-    private static func onCurve(
+    static func onCurve(
         _ curve: EllipticCurve, point: [UInt8], in context: LibraryContext
     ) throws(CryptoError) -> OpaquePointer {
         guard let group = curve.openSSLName else {

@@ -29,7 +29,7 @@ package final class PublicKey: @unchecked Sendable {
         try self.init(PublicKey.decode(der, in: context), in: context)
     }
 
-    /// The key and its usual identifier, read at once: that takes OpenSSL a tenth of a millisecond.
+    /// The key and its usual identifier, from one reading.
     package static func identified(
         subjectPublicKeyInfo der: [UInt8], in context: LibraryContext
     ) throws(CryptoError) -> (key: PublicKey, identifier: [UInt8]) {
@@ -42,18 +42,8 @@ package final class PublicKey: @unchecked Sendable {
     package static func identifier(
         subjectPublicKeyInfo der: [UInt8], in context: LibraryContext
     ) throws(CryptoError) -> [UInt8] {
-        // Decoding the key itself would take most of the time of a long list.
-        let bits: [UInt8]? = ParsedDER.with(
-            Secret(der), in: context, { d2i_ASN1_SEQUENCE_ANY(nil, $0, $1) },
-            free: { OPENSSL_sk_pop_free($0) { ASN1_TYPE_free($0?.assumingMemoryBound(to: ASN1_TYPE.self)) } },
-            { fields in
-                guard let field = OPENSSL_sk_value(fields, 1)?.assumingMemoryBound(to: ASN1_TYPE.self).pointee,
-                    field.type == V_ASN1_BIT_STRING, let bytes = ASN1_STRING_get0_data(field.value.bit_string)
-                else { return nil }
-                return Array(UnsafeBufferPointer(start: bytes, count: Int(ASN1_STRING_length(field.value.bit_string))))
-            })
-        guard let bits else { throw unreadable }
-        return try Digest.hash(bits, .sha1, in: context)
+        guard let info = PublicKeyInfo(der, in: context) else { throw unreadable }
+        return try Digest.hash(info.bits, .sha1, in: context)
     }
 
     /// `key` is the caller's to free; nil: of an unknown algorithm.
@@ -77,6 +67,9 @@ package final class PublicKey: @unchecked Sendable {
     }
 
     private static func decode(_ der: [UInt8], in context: LibraryContext) throws(CryptoError) -> Decoded {
+        if let info = PublicKeyInfo(der, in: context), let key = info.commonKey(in: context) {
+            return Decoded(key: key, bits: info.bits, der: der)
+        }
         let decoded = context.asDefault {
             der.withUnsafeBufferPointer { buffer -> Decoded? in
                 var info = X509_PUBKEY_new_ex(context.pointer, nil)
