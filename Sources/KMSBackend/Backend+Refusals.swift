@@ -38,6 +38,8 @@ extension Backend {
 
     package func lists(label: String) -> Bool { true }
 
+    package func canNarrow(to query: KeyQuery) -> Bool { true }
+
     package func identity(of key: KeyID) -> KeyID { key }
 
     package func shortName(_ name: String) -> String { name }

@@ -69,6 +69,9 @@ package protocol Backend: AnyObject, Sendable {
     /// False if only a search finds a key with this label, such as a key of another account.
     func lists(label: String) -> Bool
 
+    /// False if `listKeys` answers this query with all keys.
+    func canNarrow(to query: KeyQuery) -> Bool
+
     /// Equal for all names of one key, such as its aliases.
     func identity(of key: KeyID) -> KeyID
 

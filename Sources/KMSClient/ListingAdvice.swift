@@ -7,7 +7,7 @@ package final class ListingAdvice: Sendable {
     package static var manyKeys: Int { 5_000 }
 
     package static var remedy: String {
-        "Give the program its own app, in a group that contains only the keys that it uses"
+        "Name the keys that the program uses in the setting `keys`, or in the variable KMS_PKCS11_KEYS"
     }
 
     /// Said once.
@@ -16,9 +16,11 @@ package final class ListingAdvice: Sendable {
     package init() {}
 
     package func note(_ count: Int, nanoseconds: UInt64) {
-        guard count >= ListingAdvice.manyKeys, !isGiven.exchange(true, ordering: .relaxed) else { return }
+        // With few keys, a second is the fault of the KMS or the network.
+        let isSlow = count >= 50 && nanoseconds >= 1_000_000_000
+        guard isSlow || count >= ListingAdvice.manyKeys, !isGiven.exchange(true, ordering: .relaxed) else { return }
         Log.warning(
-            "C_FindObjects read all \(count) keys that the app sees, in \(nanoseconds / 1_000_000) ms. NGINX and openssl do"
-                + " so each time they start. \(ListingAdvice.remedy)")
+            "C_FindObjects read all \(count) keys that the app sees, in \(nanoseconds / 1_000_000) ms. The program does"
+                + " so each time it starts. \(ListingAdvice.remedy)")
     }
 }

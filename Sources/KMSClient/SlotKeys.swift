@@ -22,7 +22,7 @@ package struct SlotKeys: Sendable {
         inLocation = slot.inKeyLocation
     }
 
-    private var areNamed: Bool { !names.isEmpty }
+    package var areNamed: Bool { !names.isEmpty }
 
     /// Whether a search for `label` can find nothing that the list of all keys lacks.
     package func lists(label: String) -> Bool { areNamed || backend.lists(label: label) }
@@ -34,7 +34,8 @@ package struct SlotKeys: Sendable {
 
     /// False if the response to `query` is the same as for all keys.
     package func canNarrow(to query: KeyQuery) -> Bool {
-        !areNamed || query.label.map(names.contains) == true || isVersionOfEntry(query)
+        guard areNamed else { return backend.canNarrow(to: query) }
+        return query.label.map(names.contains) == true || isVersionOfEntry(query)
     }
 
     private func isVersionOfEntry(_ query: KeyQuery) -> Bool {

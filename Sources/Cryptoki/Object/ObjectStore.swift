@@ -296,7 +296,7 @@ final class ObjectStore: Sendable {
                 objects, for: scope, askedAt: began, now: now(), epoch: flight.epoch, rules: rules,
                 keepsAll: flight.unlisted != nil)
         }
-        if scope == .everything { advice.note(count, nanoseconds: now() &- began) }
+        if scope == .everything, !keys.areNamed { advice.note(count, nanoseconds: now() &- began) }
     }
 
     private func settled(_ objects: [Object]) -> [Object] {

@@ -86,6 +86,8 @@ extension AWSKMS {
 
     package func lists(label: String) -> Bool { !label.hasPrefix("arn:") }
 
+    package func canNarrow(to query: KeyQuery) -> Bool { query.label != nil }
+
     package func identity(of key: KeyID) -> KeyID { KeyID(AWSKeyName(key).id, key.kind) }
 
     /// The object keeps the label by which it was found, even if the alias has moved to another key.

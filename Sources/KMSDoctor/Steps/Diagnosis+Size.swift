@@ -9,7 +9,8 @@ extension Diagnosis {
     mutating func size(_ count: Int, slot label: String) {
         guard count >= ListingAdvice.manyKeys else { return }
         warn(
-            .list, slot: label, subject: nil, "NGINX and openssl read all \(count) keys each time they start",
+            .list, slot: label, subject: nil,
+            "pkcs11-tool and libp11 0.4.12 read all \(count) keys each time they start",
             remedy: ListingAdvice.remedy + ".")
     }
 
