@@ -103,7 +103,8 @@ extension FortanixDSM {
                     continue
                 }
                 let value = try certificate(sobject, kid: kid, deadline: deadline)
-                let key = KeyDescription(sobject, id: KeyID(kid), certificate: value)
+                let named = try withoutInheritedNames(sobject, among: entries, deadline: deadline)
+                let key = KeyDescription(named, id: KeyID(kid), certificate: value)
                 keys.append(key)
                 keys += FortanixIssuers.descriptions(of: key, metadata: sobject.customMetadata)
             }
@@ -150,7 +151,7 @@ extension FortanixDSM {
         let sobject = try sobject(key, doing: "describe \(key)", deadline: deadline)
         let value =
             key.kind == .stored ? try certificate(sobject, kid: key.text, deadline: deadline) : sobject.value
-        return KeyDescription(sobject, id: key, certificate: value)
+        return KeyDescription(try withoutInheritedNames(sobject, deadline: deadline), id: key, certificate: value)
     }
 
     func sobject(_ key: KeyID, doing: String, deadline: Deadline) throws(BackendError) -> Sobject {

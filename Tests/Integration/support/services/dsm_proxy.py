@@ -18,6 +18,7 @@ from services.tls_front import Relay
 # The password that an invited user chooses after DSM's email.
 CHOSEN_PASSWORD = "chosen after the invitation"
 KMSD_PAGE = 1000
+PKCS11_NAMES = ("pkcs11-id", "pkcs11-label")
 # Only ordinary apps perform these (Fortanix's guide "Authorization"). In the Go SDK, a user's `GroupPermissions` have
 # wrap, unwrap, derive and export, but none of these, and `AppRoleAdmin` excludes them too.
 CRYPTOGRAPHY = re.compile(r"POST /crypto/v1/(.+/)?(sign|verify|encrypt|decrypt|mac|macverify|agree)(/|$)")
@@ -153,10 +154,22 @@ class _Connection(BaseHTTPRequestHandler):
         value = json.loads(content)
         if label == "POST /sys/v1/session/auth":
             self.note_session(value)
+        if label == "POST /crypto/v1/keys/rekey":
+            self.keep_old_names(value)
         if label == "GET /sys/v1/approval_requests":
             value = self.all_pages(value)
         value = in_dsm_form(label, api.pruned(value, api.routes[label].response or "object"))
         return status, kind, json.dumps(self.server.rewrites.get(label, lambda same: same)(value)).encode()
+
+    def keep_old_names(self, new: dict):
+        """kmsd removes the PKCS#11 names from a replaced key. DSM's API description mentions no such change."""
+        names = {name: text for name, text in new.get("custom_metadata", {}).items() if name in PKCS11_NAMES}
+        if not names:
+            return
+        path = f"/crypto/v1/keys/{new['links']['replaced']}"
+        kms = self.server.kms
+        # A key with an approval policy refuses this change, and keeps kmsd's behaviour.
+        kms.send("PATCH", path, {"custom_metadata": kms.ask("GET", path).get("custom_metadata", {}) | names})
 
     def note_session(self, login: dict):
         authorization = f"Bearer {login['access_token']}"
