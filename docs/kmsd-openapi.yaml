@@ -2369,7 +2369,7 @@ components:
         kmip: { type: object, nullable: true }
         tep: { type: object, nullable: true }
     MigrationPeriod: { type: integer, minimum: 0, maximum: 2592000, default: 0, description: Seconds for which the old secret stays valid }
-    SecretSize: { type: integer, minimum: 32, maximum: 256, default: 64, description: Random bytes in the app's secret }
+    SecretSize: { type: integer, minimum: 32, maximum: 256, default: 32, description: Random bytes in the app's secret }
     ObjectType: { type: string, enum: [AES, DES3, RSA, EC, MLDSA, HMAC, SECRET, OPAQUE, CERTIFICATE] }
     Curve: { type: string, enum: [NistP224, NistP256, NistP384, NistP521, SecP256K1, Ed25519, Ed448, X25519, X448] }
     Digest: { type: string, enum: [SHA1, SHA224, SHA256, SHA384, SHA512, SHA3_224, SHA3_256, SHA3_384, SHA3_512] }

@@ -26,6 +26,7 @@ package final class Login: Sendable {
     private let configuredReference: Secret?
     /// Why the slot has no credential.
     private let missing: String?
+    private let endpoints: [String]
     private let context: LibraryContext
     private let state = Locked(State())
     /// Asked by each call with a key. Changed together with `state` only.
@@ -54,7 +55,7 @@ package final class Login: Sendable {
         let pinHash: Secret?
     }
 
-    /// API keys have 164 characters, JWTs some thousand.
+    /// API keys have 108 or 164 characters, JWTs some thousand.
     static var maximumPINLength: Int { 8_192 }
 
     /// - Parameters:
@@ -62,8 +63,9 @@ package final class Login: Sendable {
     ///   - reference: `file:…` or `env:…`, where that came from.
     package init(
         backend: any Backend, configured: Secret?, reference: String? = nil, missing: String? = nil,
-        context: LibraryContext
+        endpoints: [String] = [], context: LibraryContext
     ) {
+        self.endpoints = endpoints
         self.missing = missing
         self.backend = backend
         credential = RenewedCredential(backend)
@@ -263,6 +265,10 @@ package final class Login: Sendable {
             Log.error("C_Login: \(error.description)")
             throw CKError(CKR_PIN_INCORRECT)
         }
+        let environment: (String) -> String? = { name in getenv(name).map { String(cString: $0) } }
+        if let warning = PINMistakes.otherEndpoint(inFileOf: pin, than: endpoints, environment: environment) {
+            Log.warning("C_Login: \(warning)")
+        }
         try accept(named, from: CredentialSource.isReference(pin) ? pin : nil, pin: pin, deadline: deadline)
         return true
     }
@@ -298,6 +304,9 @@ package final class Login: Sendable {
                     isPIN && configured != nil
                     ? " (the PIN \"\(CredentialSource.configuredPIN)\" selects the slot's own credential)" : ""
                 Log.error("C_Login: \(CredentialSource.pathMistake(in: new) ?? error.message)\(hint)")
+                if isPIN, reference == nil, let cause = PINMistakes.truncation(of: new) {
+                    Log.error("C_Login: \(cause)")
+                }
                 var backoff: LoginBackoff = earlier ?? LoginBackoff()
                 backoff.recordRefusal()
                 state.withLock { [backoff] in

@@ -72,7 +72,8 @@ package final class Token: Sendable {
         sessionKeyResidence = settings.hasLocalSessionKeys ? .local : .transient
         login = Login(
             backend: backend, configured: settings.credential, reference: settings.apiKeyReference,
-            missing: settings.missingCredential.map { "\($0.cause). \($0.remedy)" }, context: context)
+            missing: settings.missingCredential.map { "\($0.cause). \($0.remedy)" },
+            endpoints: settings.endpoints, context: context)
         store = ObjectStore(
             slotID: slotID, backend: backend, settings: settings, context: context, timeouts: timeouts, now: now)
         givenCertificates = GivenCertificates(settings.certificates, slotID: slotID, context: context)
@@ -153,10 +154,7 @@ package final class Token: Sendable {
                 if template.value(CKA_ID) != nil { found = oneOfEachKey(found) }
                 if let value = template.value(CKA_VALUE) { found += try data(value, template) }
             } else if !hasAdvised.exchange(true, ordering: .relaxed) {
-                Log.info(
-                    "C_FindObjects before C_Login finds nothing on the token \"\(label)\". Some programs (OpenVPN, strongSwan)"
-                        + " look for certificates and public keys before they log in: for them, set api_key in the"
-                        + " module's configuration")
+                explainEmptySearch()
             }
         }
         if template.token != false { found += givenCertificates.matching(template, in: store) }

@@ -113,3 +113,8 @@ package struct AppRequest: Codable, Sendable {
 
     package init(name: String? = nil) { self.name = name }
 }
+
+extension AppRequest {
+    /// The random bytes of a new secret. Its API key has 108 characters, and so fits the 127 of pkcs11-tool's prompt.
+    package static var defaultSecretSize: Int { 32 }
+}

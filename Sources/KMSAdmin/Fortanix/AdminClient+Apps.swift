@@ -10,7 +10,7 @@ extension AdminClient {
         var request = AppRequest(name: name)
         request.appType = type
         request.interface = "PKCS11"
-        request.secretSize = 64
+        request.secretSize = AppRequest.defaultSecretSize
         request.addGroups = .permissions(grant)
         request.defaultGroup = grant.keys.first
         return try send(.post, "/sys/v1/apps", body: request, doing: "creating app \"\(name)\"", as: App.self)

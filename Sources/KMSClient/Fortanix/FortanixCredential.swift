@@ -62,6 +62,6 @@ package struct FortanixCredential: Sendable {
         BackendError(
             .unauthenticated,
             "this is not an API key: it must be the base64 text of <app uuid>:<secret>, as the KMS shows it "
-                + "(164 characters for a 64-byte secret); was it cut off?")
+                + "(usually 108 or 164 characters); was it cut off?")
     }
 }

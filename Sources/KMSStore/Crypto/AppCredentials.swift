@@ -19,13 +19,13 @@ package struct AppCredentials: Sendable {
     package init(engine: CryptoEngine) { self.engine = engine }
 
     /// - Parameters:
-    ///   - size: random bytes of a secret that is made here; 64 unless asked otherwise.
+    ///   - size: random bytes of a secret that is made here; nil for the default.
     ///   - migration: seconds for which the secret before works on.
     /// - Throws: 400 for a credential that cannot be one.
     package func set(_ credential: AppCredential?, size: Int?, migration: Int?, of app: inout AppRecord) throws {
         switch credential {
         case nil, .secret(nil)?:
-            try set(secret: try newSecret(size ?? 64), migration, of: &app)
+            try set(secret: try newSecret(size ?? AppRequest.defaultSecretSize), migration, of: &app)
         case .secret(let chosen?)?:
             try set(secret: try AppCredentials.check(chosen), migration, of: &app)
         case .certificate(let der)?:
@@ -58,7 +58,7 @@ package struct AppCredentials: Sendable {
 
     /// Every stored app has a secret. That of an app with a certificate is told to nobody and serves for nothing.
     private func setKeyless(_ credential: AppCredential?, hash: [UInt8]?, of app: inout AppRecord) throws {
-        try set(secret: try newSecret(64), nil, of: &app)
+        try set(secret: try newSecret(AppRequest.defaultSecretSize), nil, of: &app)
         app.credential = credential
         app.certificateHash = hash
     }

@@ -12,9 +12,6 @@ struct AppCommand: ParsableCommand {
             subcommands: [Create.self, List.self, Update.self, ShowKey.self, ResetKey.self, DeleteCommand<Self>.self])
     }
 
-    /// 64 random bytes, as the vendor's own client asks for: an API key of 164 characters.
-    static var secretSize: Int { 64 }
-
     struct Create: ParsableCommand {
         static var configuration: CommandConfiguration {
             CommandConfiguration(
@@ -62,7 +59,7 @@ struct AppCommand: ParsableCommand {
             request.addGroups = grants.added
             request.modGroups = grants.modified
             request.defaultGroup = grants.firstGroup
-            request.secretSize = AppCommand.secretSize
+            request.secretSize = AppRequest.defaultSecretSize
             let app =
                 try old
                 ?? client.send(

@@ -72,7 +72,7 @@ extension AppCommand {
             try client.send(
                 .post, "/sys/v1/apps/\(AdminClient.escaped(app.appID))/reset_secret",
                 body: ResetRequest(
-                    secret_size: AppCommand.secretSize, credential_migration_period: keepOld?.seconds),
+                    secret_size: AppRequest.defaultSecretSize, credential_migration_period: keepOld?.seconds),
                 doing: "replacing the API key of \"\(app.name)\"")
             try destination.deliver(app, isNew: true, client, options)
             if keepOld == nil, let setup = try ServerApps.stopImports(of: app, client) {

@@ -84,7 +84,7 @@ def test_apps(admin, name, kms, tmp_path):
     assert [group["name"] for group in listed[name]["groups"]] == [kms.group]
     assert name in admin.done("app", "list").out
     key = admin.done("app", "show-key", name).out.strip()
-    assert len(key) == 164 and base64.b64decode(key).startswith(created["app_id"].encode() + b":")
+    assert len(key) == 108 and base64.b64decode(key).startswith(created["app_id"].encode() + b":")
     shown = admin.done("app", "show-key", created["app_id"], "--json").json
     assert shown["api_key"] == key and shown["name"] == name
 

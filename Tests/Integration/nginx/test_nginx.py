@@ -48,7 +48,7 @@ def assert_all_served(visits, count):
 @pytest.mark.usefixtures("libp11_signs_rsa")
 def test_recipe_uses_the_key_itself_and_needs_no_env_directive(nginx, kms, authority):
     openssl_cnf = Path(nginx.environment["OPENSSL_CONF"]).read_text()
-    assert len(kms.api_key) == 164
+    assert len(kms.api_key) == 108
     assert f"\nPIN={kms.api_key}\n" in openssl_cnf
     nginx.configure(rsa=rsa_by_label(kms))
     directives = nginx.configuration.read_text().splitlines(keepends=True)

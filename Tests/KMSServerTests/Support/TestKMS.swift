@@ -86,7 +86,7 @@ struct TestKMS {
             .json(AppCredentialResponse.self)
         let secret = try #require(credential.credential.secret)
         let key = Data("\(app.appID):\(secret)".utf8).base64EncodedString()
-        #expect(key.utf8.count == 164)
+        #expect(key.utf8.count == 108)
         return TestApp(id: app.appID, group: group, authorization: "Basic \(key)")
     }
 }

@@ -38,7 +38,7 @@ def test_lists_slots_and_tokens_without_the_network(tool, kms):
 
 def test_pin_limit_admits_api_keys(tool, kms):
     limits = re.search(r"pin min/max +: +(\d+)/(\d+)", output_of(tool("-L")))
-    assert int(limits[1]) <= len(kms.api_key) == 164
+    assert int(limits[1]) <= len(kms.api_key) == 108
     assert int(limits[2]) >= 1024, "JSON web tokens are longer than API keys"
 
 
