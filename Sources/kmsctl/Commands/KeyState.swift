@@ -93,6 +93,9 @@ extension KeyCommand {
                 steps
                     ?? "the new key needs its own certificate: run `kmsctl cert renew` or `kmsctl cert request`. An adopted site with renewal needs no further step"
             )
+            Output.note(
+                "warning: if NGINX names this key by `engine:pkcs11:`, it cannot start or reload until it has the new certificate"
+            )
         }
     }
 
