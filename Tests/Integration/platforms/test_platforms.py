@@ -100,7 +100,8 @@ def test_the_permanent_setup(web, tmp_path):
     steps = examples(MODULE_PAGE, "Make it permanent")
     if not web.system.has_engines:
         steps[-2:-2] = examples(MODULE_PAGE, "Without engines")
-    web.server.do(examples(MODULE_PAGE, "Without the NGINX module") * 2 + steps)
+    web(code_block(MODULE_PAGE.name, "1i include"))
+    web.server.do(steps)
     doctor = web("kmsctl doctor")
     assert "Build from source" in doctor and "apt " not in doctor
     own_ca = written(tmp_path / "www.crt", web.machine.read("/etc/nginx/www.crt").encode())

@@ -97,6 +97,12 @@ def test_from_the_build_folder_to_the_permanent_setup(reader, pebble):
     visit = "curl --cacert /etc/nginx/www.crt https://localhost/"
     assert_survives_maintenance(reader, visit)
 
+    # An upgrade of Debian can remove the NGINX module.
+    assert SERVED in reader.shell(f"""
+        mv /etc/nginx/modules-enabled /root; systemctl restart nginx; {visit}
+        mv /root/modules-enabled /etc/nginx; systemctl restart nginx
+    """)
+
     site = "/etc/nginx/conf.d/www.conf"
     assert 'no private key "typo"' in reader.shell(f"sed -i s/label_www/label_typo/ {site}; ! kmsctl doctor")
     reader.shell(f"sed -i s/label_typo/label_www/ {site}")

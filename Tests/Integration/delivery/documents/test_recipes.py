@@ -120,6 +120,11 @@ def test_a_removal(reader):
     leftovers = "/usr/share/kms-pkcs11/name-leftovers"
     reader.shell(code_block("pkcs11.md", "1i include"))
     assert "warning" not in reader.shell(f"{leftovers} provider")
+    reader.machine.write(
+        "/etc/nginx/engine-site", "ssl_certificate_key engine:pkcs11:pkcs11:object=a?pin-value=SECRET;"
+    )
+    warning = reader.shell(f"{leftovers} provider; rm /etc/nginx/engine-site")
+    assert "/etc/nginx/engine-site:1: engine:pkcs11:" in warning and "SECRET" not in warning
     system = reader.machine.read("/etc/ssl/openssl.cnf")
     reader.shell(
         "mkdir -p /usr/lib/engines; ln -sf /usr/lib/kms-pkcs11/kms_openssl.so /usr/lib/engines/engine_pkcs11.so"
