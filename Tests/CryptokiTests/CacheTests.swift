@@ -34,6 +34,15 @@ struct CacheTests {
         #expect(listings(rig) == 2)
     }
 
+    @Test("A search by ID lists the keys once if the KMS has no such search")
+    func idWithoutSearch() throws {
+        let rig = try rig(CacheTests.key("a"))
+        rig.backend.state.withLock { $0.searchesByID = false }
+        #expect(try rig.find(TestAttribute(CKA_CLASS, CKO_PRIVATE_KEY), TestAttribute(CKA_ID, [9])).isEmpty)
+        #expect(try rig.find().count == 2)
+        #expect(listings(rig) == 1)
+    }
+
     @Test("One that comes back after a pause gets what is there now")
     func pause() throws {
         let rig = try rig(cacheSeconds: 60)

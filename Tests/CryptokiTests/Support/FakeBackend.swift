@@ -52,6 +52,8 @@ final class FakeBackend: Backend {
         /// MACs and tags lack their last byte.
         var truncatesCodes = false
         var pageSize = 1_000
+        /// False for a KMS that answers a search by ID with all keys.
+        var searchesByID = true
         var keyNames: (any KeyNameListing)?
         var administration: (any KeyAdministration)?
         /// nil: the KMS has no batches.
@@ -134,6 +136,8 @@ final class FakeBackend: Backend {
 
     func health(deadline: Deadline) throws(BackendError) { try enter(.health) }
 
+    func canNarrow(to query: KeyQuery) -> Bool { query.storedID == nil || state.withLock { $0.searchesByID } }
+
     func listKeys(
         matching query: KeyQuery, page: PageToken?, deadline: Deadline
     ) throws(BackendError) -> KeyPage {
@@ -144,9 +148,10 @@ final class FakeBackend: Backend {
             if let id = query.storedID { state.idsListed.append(id) }
             if let failure = state.failures[.list] ?? state.failure { throw failure }
             if state.isExpired { throw BackendError(.unauthenticated, "session over") }
+            let searchesByID = state.searchesByID
             let matching = state.keys.filter {
                 (query.label == nil || $0.label == query.label.map { Array($0.utf8) })
-                    && (query.storedID == nil || $0.attributes["id"] == query.storedID)
+                    && (query.storedID == nil || !searchesByID || $0.attributes["id"] == query.storedID)
             }
             let start = page.flatMap { Int($0.text) } ?? 0
             let keys = Array(matching.dropFirst(start).prefix(state.pageSize))

@@ -73,6 +73,15 @@ extension AWSKMS {
 }
 
 struct AWSKeyTests {
+    @Test func onlyALabelAvoidsTheListing() throws {
+        let transport = oneKey()
+        let backend = try signedIn(to: transport)
+        for query in [KeyQuery(label: "www"), KeyQuery(storedID: [1])] {
+            _ = try backend.listKeys(matching: query, page: nil, deadline: soon)
+            #expect(backend.canNarrow(to: query) != transport.operations.contains("ListKeys"))
+        }
+    }
+
     @Test(arguments: [
         ("www", "www", id), ("alias/www", "www", id), (id, id, id),
         (account + "key/" + id, account + "key/" + id, account + "key/" + id),

@@ -66,6 +66,20 @@ struct FortanixKeysTests {
         #expect(page.next?.text == "k6")
     }
 
+    @Test(arguments: [true, false])
+    func aReplacedKeyLosesOnlyTheNamesOfItsReplacement(isOnTheSamePage: Bool) throws {
+        let start = #""obj_type":"EC","custom_metadata":{"pkcs11-id":"%0B","pkcs11-label":"#
+        let old = #"{"kid":"k1",\#(start)"own"},"links":{"replacement":"k2"}}"#
+        let new = #"{"kid":"k2",\#(start)"www"},"links":{"replaced":"k1"}}"#
+        let page = try list(
+            kms { request, _ in
+                let hasBoth = isOnTheSamePage || request.path.contains("pkcs11_id=Cw%3D%3D")
+                return answer(200, hasBoth ? "[\(old),\(new)]" : "[\(old)]")
+            })
+        #expect(page.keys.first?.attributes == ["label": Array("own".utf8)])
+        #expect(page.keys.dropFirst().map { $0.attributes["id"] } == (isOnTheSamePage ? [[0x0B]] : []))
+    }
+
     @Test func understandsTheFormWithMetadata() throws {
         let page = try list(
             kms { _, _ in answer(200, #"{"metadata":{"total_count":1},"items":[{"kid":"k1","obj_type":"AES"}]}"#) })

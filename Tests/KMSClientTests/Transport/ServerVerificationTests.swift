@@ -103,6 +103,44 @@ struct ServerVerificationTests {
         }
     }
 
+    @Test func aLaterCAOfTheSystemIsJudgedLikeTheFirst() async {
+        await #expect(processExitsWith: .success) { try ServerVerificationTests().checkSystemCAs() }
+    }
+
+    /// Only the first CA is parsed at the start. The file is gone before the first request, as for a forked worker.
+    private func checkSystemCAs() throws {
+        func cause(_ certificate: Certificate, trusting blocks: [String]) throws -> TLSFailure? {
+            let first = String(decoding: try TestCA("First CA").certificate.pem(), as: UTF8.self)
+            let file = try folder.write(first + blocks.joined(), to: "system.pem")
+            setenv("SSL_CERT_FILE", file, 1)
+            let server = try ScriptedServer(tls: ServerTLS(key, certificate))
+            let transport = try transport(server, named)
+            unlink(file)
+            let error = failure(of: transport)
+            #expect(server.requests.count == (error == nil ? 1 : 0))
+            return error.map { $0.tlsFailure ?? .unknownCA }
+        }
+        func pem(_ der: [UInt8], _ label: String = "CERTIFICATE") throws -> String {
+            try der.withUnsafeBytes { try PEM.text(label, $0).text }
+        }
+        let issued = try key.certificate(from: time(days: -1), names: ["kms.test"], by: ca)
+        let selfSigned = try key.certificate(from: time(days: -1), names: ["kms.test"])
+        let right = try pem(ca.certificate.der)
+        let namesake = try pem(TestCA("KMS CA").certificate.der)
+        let expired = try pem(ca.certificate.renewed(serialNumber: [1], validity: 0...1, by: ca.key, in: context).der)
+        let damaged = try pem(Array(ca.certificate.der.dropLast(9))) + pem([0x30, 0x03, 0x30, 0x01, 0x02])
+        // OpenSSL's trust settings follow the certificate. These reject it for TLS servers.
+        let rejection: [UInt8] = [0x30, 0x0C, 0xA0, 0x0A, 0x06, 0x08, 0x2B, 6, 1, 5, 5, 7, 3, 1]
+
+        #expect(try cause(issued, trusting: [damaged, namesake, expired, right]) == nil)
+        #expect(try cause(issued, trusting: [pem(issued.der)]) == nil)
+        #expect(try cause(selfSigned, trusting: [pem(selfSigned.der)]) == nil)
+        #expect(try cause(selfSigned, trusting: [right]) == .unknownCA)
+        #expect(try cause(issued, trusting: [damaged, namesake]) == .unknownCA)
+        #expect(try cause(issued, trusting: [expired]) == .expired)
+        #expect(try cause(issued, trusting: [pem(ca.certificate.der + rejection, "TRUSTED CERTIFICATE")]) != nil)
+    }
+
     @Test func onlyTheSlotChoosesTheProxy() async {
         await #expect(processExitsWith: .success) {
             let test = try ServerVerificationTests()
