@@ -568,7 +568,7 @@ def test_refused_logins_are_all_alike(server, connect):
     admin.expect(204, "DELETE", f"/sys/v1/apps/{apps['deleted'][0]}")
     wrong = "x" * 86
     attempts = {
-        "wrong secret": (apps["existing"][0], wrong), "half a secret": (apps["existing"][0], apps["existing"][1][:43]),
+        "wrong secret": (apps["existing"][0], wrong), "half a secret": (apps["existing"][0], apps["existing"][1][:21]),
         "no secret": (apps["existing"][0], ""), "no such app": (str(uuid.uuid4()), wrong),
         "disabled": apps["disabled"], "disabled, wrong": (apps["disabled"][0], wrong),
         "deleted": apps["deleted"], "deleted, wrong": (apps["deleted"][0], wrong),

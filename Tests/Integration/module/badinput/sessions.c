@@ -60,7 +60,8 @@ static void check_refused_logins(Host *host, CK_SESSION_HANDLE session) {
     EXPECT("C_Login, length ~0", f->C_Login(session, CKU_USER, wrong, CK_UNAVAILABLE_INFORMATION), CKR_ARGUMENTS_BAD,
            REFUSED);
     EXPECT("C_Login, length 2^40", f->C_Login(session, CKU_USER, wrong, ABSURD_LENGTH), CKR_ARGUMENTS_BAD, REFUSED);
-    EXPECT("C_Login, PIN cut by one", f->C_Login(session, CKU_USER, pin, strlen(host->pin) - 1), REFUSED);
+    /* The last character can be base64's padding, which is optional. */
+    EXPECT("C_Login, PIN cut by two", f->C_Login(session, CKU_USER, pin, strlen(host->pin) - 2), REFUSED);
     EXPECT("C_Login, unknown user type", f->C_Login(session, 77, pin, strlen(host->pin)), CKR_USER_TYPE_INVALID);
     EXPECT("C_Login, user type ~0", f->C_Login(session, CK_UNAVAILABLE_INFORMATION, pin, strlen(host->pin)),
            CKR_USER_TYPE_INVALID);

@@ -128,7 +128,7 @@ def test_login(token):
 
 
 @pytest.mark.parametrize(
-    "change", [lambda pin: pin[:-1], lambda pin: pin + b"0", lambda pin: b"", lambda pin: pin[::-1]]
+    "change", [lambda pin: pin[:-2], lambda pin: pin + b"0", lambda pin: b"", lambda pin: pin[::-1]]
 )
 def test_another_pin(token, change):
     """5.6.8: nothing but the PIN logs in."""
