@@ -67,6 +67,7 @@ def test_each_everyday_command_has_a_valid_example_and_its_own_options_first(ask
         assert set(re.findall(r"--[\w-]+", example)) <= set(options), command
 
 
+@pytest.mark.slow
 def test_the_rest_is_one_step_away(ask, binaries):
     listed = ask("help all")
     for group in commands_of(binaries.kmsctl):
@@ -77,6 +78,7 @@ def test_the_rest_is_one_step_away(ask, binaries):
     assert "rotate" in ask("site")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("guess", GUESSES)
 def test_a_guess(ask, guess):
     suggestions = re.findall("`(.+?)`", ask(guess, code=64))

@@ -74,6 +74,7 @@ def test_signs_messages_with_rsa(tool, kms, tmp_path, key, mechanism, digest, pa
     verify_message(kms.public_key_file(key), digest, tmp_path / "data", signature, *options)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key", RSA_KEYS)
 def test_signs_a_digest_info_with_rsa(tool, kms, tmp_path, key):
     value = hashlib.sha256(MESSAGE).digest()
@@ -96,6 +97,7 @@ def test_signs_a_digest_with_pss(tool, kms, tmp_path, key, digest):
     )  # fmt: skip
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key", EC_KEYS)
 def test_signs_a_digest_with_ecdsa(tool, kms, tmp_path, key):
     value = hashlib.sha256(MESSAGE).digest()

@@ -1,6 +1,5 @@
 """Every server installs a stored certificate, so a command stores none that serves fewer clients."""
 
-import pytest
 from cryptography.hazmat.primitives.serialization import Encoding
 
 from stored_sites import encoded
@@ -33,7 +32,6 @@ def test_a_served_file_is_not_replaced_by_mistake(group, refused):
     assert file.read_bytes() == served.public_bytes(Encoding.PEM)
 
 
-@pytest.mark.slow
 def test_a_rollback_returns_only_to_what_works(kms, group, refused):
     key = group.add_key("www")
     expired = group.issue(key, -1, NOW - 9 * DAY)

@@ -52,6 +52,7 @@ def filled(kms, rest_client):
     return rest
 
 
+@pytest.mark.slow
 def test_backup_under_load(new_kms, rest_client, tmp_path):
     """A backup of a serving kmsd is a state that there was: it verifies elsewhere, and serves and signs there."""
     kms = new_kms()
