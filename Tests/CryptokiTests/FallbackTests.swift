@@ -84,6 +84,48 @@ struct FallbackTests {
         }
     }
 
+    /// The middle slot has never seen the key, so it signs with a placeholder.
+    @Test(arguments: [(BackendError.Kind.unavailable, CKR_OK), (.forbidden, CKR_DEVICE_ERROR)])
+    func onlyAnOutageOfASearchLeadsToTheNextFallback(kind: BackendError.Kind, rv: CK_RV) throws {
+        let middle = try Rig(isLoggedIn: false, fallback: second) { $0.apiKey = Secret("right") }
+        let start = try Rig(fallback: middle) { _ in }
+        for rig in [start, middle, second] { try rig.backend.add(key, as: "www") }
+        var failure = BackendError(kind, "no")
+        failure.retryAfterSeconds = 60
+        middle.backend.state.withLock { [failure] in $0.failures[.list] = failure }
+        start.backend.fail(.sign, .unavailable)
+        let handle = try start.only(CKO_PRIVATE_KEY)
+        #expect(result { _ = try start.session.sign(TestMechanism(CKM_ECDSA_SHA256), handle, [1]) } == rv)
+        #expect(fallbackSignatures == (rv == CKR_OK ? 1 : 0))
+    }
+
+    @Test func aRefusalEndsAfterTenMinutesUnlessAnOutageExtendsIt() {
+        let refusals = Refusals()
+        let request = SignatureRequest([1], .pkcs1Block, key: KeyID("k"))
+        first.clock.run {
+            refusals.note(BackendError(.forbidden, "no"), of: request, publicKey: [1])
+            #expect(!refusals.holds([2]))
+            for (seconds, holds) in [(599, true), (599, true), (601, false)] {
+                first.clock.advance(seconds: seconds)
+                #expect(refusals.holds([1]) == holds)
+            }
+            refusals.note(BackendError(.unauthenticated, "no"), of: nil, publicKey: [1])
+            #expect(refusals.holds([2]))
+        }
+    }
+
+    @Test func onlyASignatureEndsARefusalAtARecheck() {
+        let refusals = Refusals()
+        let request = SignatureRequest([1], .pkcs1Block, key: KeyID("k"))
+        refusals.note(BackendError(.forbidden, "no"), of: request, publicKey: [1])
+        for kind in [BackendError.Kind.forbidden, .unavailable, nil] {
+            let isRechecked = refusals.recheckOldest { _ throws(BackendError) in
+                if let kind { throw BackendError(kind, "no") }
+            }
+            #expect(isRechecked && refusals.holds([1]) == (kind != nil))
+        }
+    }
+
     private func sign(failing kind: BackendError.Kind? = nil) throws {
         first.backend.fail(.sign, kind)
         let mechanism = TestMechanism(CKM_ECDSA_SHA256)

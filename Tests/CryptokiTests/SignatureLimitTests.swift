@@ -33,4 +33,35 @@ struct SignatureLimitTests {
         }
         #expect(rig.backend.state.withLock { $0.signatures.count } == 2)
     }
+
+    @Test(arguments: [1, 2])
+    func pausedSignaturesKeepToTheConcurrencyLimit(limit: Int) async throws {
+        let rig = try Rig {
+            $0.maximumConcurrentRequests = limit
+            $0.failoverMilliseconds = 600_000
+            $0.keepReadySeconds = 0
+            $0.batchesSignatures = false
+        }
+        let key = try rig.pair(token: true).privateKey
+        let requests = Locked((current: 0, most: 0))
+        rig.backend.meanwhile { call in
+            guard call == .sign else { return }
+            requests.withLock { $0 = ($0.current + 1, max($0.most, $0.current + 1)) }
+            // The other tasks run during the pause.
+            Gate.pause(milliseconds: 1)
+            requests.withLock { $0.current -= 1 }
+        }
+        let (results, sink) = AsyncStream.makeStream(of: CK_RV.self)
+        let hasBegun = BackgroundTask.begin {
+            for session in (1...4).map({ rig.session($0) }) {
+                let task = BackgroundTask.spawn {
+                    sink.yield(result { _ = try session.sign(TestMechanism(CKM_ECDSA_SHA256), key, [1]) })
+                }
+                if task == nil { sink.yield(CKR_HOST_MEMORY) }
+            }
+        }
+        try #require(hasBegun)
+        for await rv in results.prefix(4) { #expect(rv == CKR_OK) }
+        #expect((1...limit).contains(requests.withLock { $0.most }))
+    }
 }

@@ -130,4 +130,27 @@ struct SignaturePlanTests {
             #expect((0..<1_000).count { _ in budget.take() } == 23)
         }
     }
+
+    @Test func aHedgeDoesNotWaitOutAnOutage() {
+        let clock = ManualClock()
+        clock.run {
+            var deadline = Deadline(milliseconds: 10_000)
+            deadline.outlastsOutages = true
+            var plan = SignaturePlan(
+                .init(Configuration.Slot()), .none, isConcurrent: true, began: clock.now, deadline: deadline)
+            let first = plan.startNext { true }
+            clock.advance(seconds: 2)
+            let hedge = plan.startNext { true }
+            #expect(first?.deadline.outlastsOutages == true && hedge?.deadline.outlastsOutages == false)
+        }
+    }
+
+    @Test(arguments: [SignaturePlan.FallbackRole.none, .standby], [true, false])
+    func aFallbackReplacesRetries(role: SignaturePlan.FallbackRole, isConcurrent: Bool) {
+        var plan = SignaturePlan(
+            .init(Configuration.Slot()), role, isConcurrent: isConcurrent, began: Deadline.now,
+            deadline: Deadline(milliseconds: 10_000))
+        let attempt = plan.startNext { true }
+        #expect(attempt?.deadline.allowsRetries == (role == .none))
+    }
 }

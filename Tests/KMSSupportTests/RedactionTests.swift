@@ -49,4 +49,27 @@ struct RedactionTests {
         #expect(hidden.hasPrefix("Argument 3 ") && !hidden.contains("zephyrs"))
         #expect(Redaction.usageError(message, arguments: ["--password-file", "a.txt", "zephyrs"]) == message)
     }
+
+    @Test func everyOccurrenceIsReplaced() {
+        #expect(Redaction.replacing("key", in: "key, a key.", with: "*") == "*, a *.")
+        #expect(Redaction.replacing("", in: "text", with: "*") == "text")
+    }
+
+    @Test func aKeyIsHiddenAsTheValueOfAnOptionAndWhenItIsCut() {
+        for argument in ["--key=" + Self.token, "-" + Self.token] {
+            let message = Redaction.usageError("Unknown '\(Self.token.prefix(10))'", arguments: [argument])
+            #expect(message.hasPrefix("Argument 1 "))
+        }
+    }
+
+    @Test func aPrivateKeyIsToldFromAPublicOne() {
+        let labels = ["PRIVATE KEY", "EC PRIVATE KEY", "PUBLIC KEY", "CERTIFICATE"]
+        #expect(labels.map { Redaction.hasPrivateKey("x\n-----BEGIN \($0)-----") } == [true, true, false, false])
+    }
+
+    @Test func aFolderDoesNotMakeAPasswordAPath() {
+        #expect(Redaction.path("xylograph", in: "/etc/") == Redaction.hiddenPath)
+        #expect(Redaction.path("/etc/" + Self.token) == Redaction.hiddenPath)
+        #expect(Redaction.path("missing.pem", in: "/etc/") == "/etc/missing.pem")
+    }
 }

@@ -181,7 +181,28 @@ struct AWSCredentialTests {
             (["AWS_PROFILE": "default", "AWS_DEFAULT_PROFILE": "other"], "unset one of them"),
             (["AWS_CREDENTIAL_FILE": "old"], "botocore reads"), (["AWS_CONFIG_FILE": "~other/config"], "cannot expand"),
         ]
-        for (variables, words) in cases { expectText(kms.mistake(Transcript.awsSlot, base.merging(variables) { $1 }), has: words) }
+        for (variables, words) in cases {
+            expectText(kms.mistake(Transcript.awsSlot, base.merging(variables) { $1 }), has: words)
+        }
         #expect(try kms.slot(Transcript.awsSlot, base.merging(["BOTO_CONFIG": "/dev/null"]) { $1 }).credential == nil)
+    }
+
+    /// It only reads the configuration.
+    @Test func aContainersRelativeAddressIsLinkLocal() throws {
+        _ = try backend(["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI": "/get"])
+        #expect(kms.tokenService?.endpoints == ["http://169.254.170.2"])
+    }
+
+    @Test(arguments: [
+        ("[default]\ncanary", "expected [section]"), ("canary = canary", "outside any section"),
+        ("[default]\n[default]", "appears twice"), ("[default]\nrole_arn =", "is empty"),
+        ("[default]\naws_access_key_id = canary", "without aws_secret_access_key"),
+        ("[default]\nsso_session = canary", "cannot use sso_session"),
+    ])
+    func aMistakeInASharedFileIsRefusedAndNotQuoted(text: String, words: String) throws {
+        let file = try kms.folder.write(text, to: "credentials")
+        let error = #expect(throws: ConfigurationError.self) { try backend(["AWS_SHARED_CREDENTIALS_FILE": file]) }
+        expectText(error?.description, has: words)
+        #expect(error?.description.contains("canary") == false)
     }
 }

@@ -73,6 +73,25 @@ extension AWSKMS {
 }
 
 struct AWSKeyTests {
+    @Test(arguments: [
+        ("", [false, true, true]), ("read_tags = true", [true, true, true]),
+        ("read_tags = false", [false, false, false]),
+    ])
+    func tagsAreReadAsTheSettingSays(setting: String, expected: [Bool]) throws {
+        let slot = try Transcript().slot(Transcript.awsSlot + setting, ["AWS_EC2_METADATA_DISABLED": "true"])
+        let searches: [(any Backend) throws -> [String]] = [
+            { try $0.objects(named: "www") }, { try $0.objects(matching: KeyQuery(label: "www")) },
+            { try $0.objects() },
+        ]
+        for (search, readsTags) in zip(searches, expected) {
+            let transport = oneKey()
+            let backend = BackendTable.make(slot, transport: transport)
+            try backend.logIn("AKID:secret")
+            #expect(try !search(backend).isEmpty)
+            #expect(transport.operations.contains("ListResourceTags") == readsTags)
+        }
+    }
+
     @Test func onlyALabelAvoidsTheListing() throws {
         let transport = oneKey()
         let backend = try signedIn(to: transport)

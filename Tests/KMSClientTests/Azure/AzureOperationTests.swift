@@ -136,4 +136,14 @@ struct AzureOperationTests {
         let reads = expiry(successor: azureKey("$v2")).drop { $0 != "\n" }
         try kms.expect(String(reads), returns: true) { try backend.key(withID: key).isUsable }
     }
+
+    @Test func secp256k1HasItsOwnAlgorithm() throws {
+        let fields = try PrivateKey.generateEC(.secP256K1, in: TestContext.get()).webKey
+        try kms.expect(
+            """
+            GET /keys/$v1$api -> \(azureKey("$v1", key: fields.replacing("P-256", with: "P-256K")))
+            POST /keys/$v1/sign$api {"alg":"ES256K","value":"*"} -> 200 {"value":"\(Base64URL.text(filler(64)))"}
+            """
+        ) { try backend.signature(.ecdsa(.sha256), by: key) }
+    }
 }

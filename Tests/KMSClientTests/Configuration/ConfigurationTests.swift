@@ -192,6 +192,42 @@ private let privateKey = TestIdentity.privateKey
         }
     }
 
+    /// The parser quotes as little as one character.
+    @Test(arguments: ["api_key = tXQZ", "api_key = fXQZ", "api_key = nXQZ", "api_key = 12XQZ", "api_key = 'a' XQZ"])
+    func syntaxErrorsOmitWhatTheParserSaw(text: String) throws {
+        let message = try ConfigurationFolder().failure(text)
+        #expect(message.hasPrefix("kms-pkcs11.conf:1: ") && !message.contains("saw") && !message.contains("X"))
+    }
+
+    @Test(arguments: ["ca_certs_file", "cert_file", "backend", "endpoint_choice", "verify_signatures", "app_id"])
+    func aSecretInTheWrongSettingIsNotQuoted(key: String) throws {
+        let message = try ConfigurationFolder().failure("api_endpoint = 'kms.test'\n\(key) = '\(apiKey)'")
+        #expect(message.hasPrefix("kms-pkcs11.conf:2: ") && !message.contains(apiKey.prefix(12)), "\(message)")
+    }
+
+    @Test func theShownSettingsHaveNoPassword() throws {
+        let texts = [
+            "api_endpoint = 'kms.test'\nproxy = 'http://user:canary@proxy.test:3128'",
+            Transcript.azureSlot + "tenant_id = 't'\nclient_id = 'c'\nclient_secret = 'canary'",
+            Transcript.azureSlot + "managed_identity = false\nclient_certificate_password = 'canary'",
+        ]
+        for text in texts {
+            let configuration = try ConfigurationFolder().load(text)
+            let shown = configuration.values.map(\.text) + configuration.warnings
+            #expect(!shown.isEmpty && !shown.joined().contains("canary"), "\(text)")
+        }
+    }
+
+    @Test func aPINThatMayMisleadIsExplained() throws {
+        let lengths = (1...200).filter { PINMistakes.truncation(of: Secret(String(repeating: "x", count: $0))) != nil }
+        #expect(lengths == [32, 127])
+        let folder = try ConfigurationFolder()
+        let pin = Secret("file:" + (try folder.write("api_endpoint = 'https://a.test'\napi_key = 'canary'")))
+        #expect(PINMistakes.otherEndpoint(inFileOf: pin, than: ["https://a.test"]) { _ in nil } == nil)
+        let warning = PINMistakes.otherEndpoint(inFileOf: pin, than: ["https://b.test"]) { _ in nil }
+        expectText(warning, has: "https://b.test gets that API key")
+    }
+
     @Test func notUTF8IsRefused() throws {
         let folder = try ConfigurationFolder()
         try Data([0x61, 0xFF, 0x0A]).write(to: URL(fileURLWithPath: folder.path + "/latin1"))

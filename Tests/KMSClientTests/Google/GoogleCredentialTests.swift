@@ -72,10 +72,12 @@ struct GoogleCredentialTests {
     }
 
     @Test func aWorkforceUserSendsItsClientInAHeader() throws {
-        kms.headers = kms.headers.replacing("json; ", with: "json; Authorization: Basic \(base64(Array("c:canary-secret".utf8))); ")
+        kms.headers = kms.headers.replacing(
+            "json; ", with: "json; Authorization: Basic \(base64(Array("c:canary-secret".utf8))); ")
         let fields = user.replacing("authorized", with: "external_account_authorized").replacing("_uri", with: "_url")
         try expectLogin(
-            "POST https://oauth.test/token grant_type=refresh_token&refresh_token=canary-refresh -> $issued", file(fields))
+            "POST https://oauth.test/token grant_type=refresh_token&refresh_token=canary-refresh -> $issued",
+            file(fields))
     }
 
     @Test func anExternalTokenIsExchanged() throws {
@@ -133,5 +135,11 @@ struct GoogleCredentialTests {
         for ring in ["keyRings/..", "keyRings/r?x", "other/r"] {
             expectText(kms.mistake(Transcript.googleSlot.replacing("keyRings/r", with: ring)), has: "resource name")
         }
+    }
+
+    /// It only reads the configuration.
+    @Test func theDefaultMetadataServerIsInternal() throws {
+        _ = try kms.slot(Transcript.googleSlot + "metadata_server = true")
+        #expect(kms.tokenService?.endpoints == ["http://metadata.google.internal"])
     }
 }

@@ -204,6 +204,14 @@ struct OpenBaoRoleTests {
         }
     }
 
+    @Test func aPodIsTheServerOfItsPolicy() throws {
+        let pod = try #require(try kms.openBao("mount = 'g'").reportStore)
+        for (policy, holder) in [("kms-server-web", Optional(server)), ("kms-renewer-g", nil), ("web", nil)] {
+            let script = #"GET /v1/auth/token/lookup-self -> 200 {"data":{"policies":["default","\#(policy)"]}}"#
+            try kms.expect(script, returns: holder) { pod.ownServer(deadline: soon) }
+        }
+    }
+
     @Test func reportsStayInTheirHoldersFolder() throws {
         #expect(reports.ownServer(deadline: soon) == server)
         for (host, name) in [("host", "host"), ("../x", "2e2e2f78")] {

@@ -61,4 +61,33 @@ struct BackendErrorTests {
         for number in 2..<4_000 { page = try PageToken.next("\(number)", after: page) }
         #expect(throws: BackendError.self) { try PageToken.next("4000", after: page) }
     }
+
+    @Test(arguments: [
+        ("0123456789", "x23456789x", true), ("0123456789", "x3456789x", false), ("0123", "x0123", true),
+        ("0123", "xMDEyMw==", true), ("012", "x012x", false),
+    ])
+    func eightBytesOfASecretAreAQuotation(secret: String, text: String, isQuoted: Bool) {
+        #expect(Secret(secret).isQuoted(in: text) == isQuoted)
+    }
+
+    @Test func aBodyCanBeWiped() {
+        var response = answer(200, "canary")
+        response.wipeBody()
+        #expect(response.body.allSatisfy { $0 == 0 })
+    }
+
+    @Test func aDecodingErrorDoesNotQuoteTheValue() {
+        let context = DecodingError.Context(codingPath: [], debugDescription: "canary")
+        let errors: [DecodingError] = [.dataCorrupted(context), .typeMismatch(Int.self, context)]
+        #expect(errors.map { FortanixDSM.describe(decodingError: $0) } == ["it is not JSON", "it has the wrong type"])
+    }
+
+    @Test(arguments: [
+        "https://kms.test/a b", "https://kms.test/?a", "https://kms.test/#a", "https://[::1", "https://[::1]x",
+        "https://kms.test\\other.test", "https://user:canary@kms.test", "https://kms.test:65536", "https://",
+    ])
+    func aMalformedAddressIsRefusedWithoutItsPassword(address: String) {
+        let error = #expect(throws: EndpointURL.Failure.self) { try EndpointURL(address) }
+        #expect(error?.reason.contains("canary") == false)
+    }
 }
