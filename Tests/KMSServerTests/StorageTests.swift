@@ -1,4 +1,5 @@
 import GRDB
+import KMSServer
 import KMSStore
 import Testing
 
@@ -46,6 +47,27 @@ struct StorageTests {
             #expect(health.status == 503 && health.text.contains("not writable"))
             try await makeReadOnly(false)
             #expect(try await kms.ask(.get, "/sys/v1/health").status == 204)
+        }
+    }
+
+    @Test("a full disk gives up the reserve for logins, and apps are refused until 12 MiB are free")
+    func reserve() async throws {
+        try await TestKMS.run { kms in
+            let app = try await kms.app("web").authorization
+            let files = kms.directory.files
+            let steps = [(40 << 20, true), (1 << 20, true), (1 << 19, false), (11 << 20, false), (12 << 20, true)]
+            for (free, isKept) in steps {
+                TestDisk(folders: [files]).set(free: free)
+                kms.core.storage.look(freeInDatabase: 0)
+                #expect(files["reserve"].content?.count == (isKept ? 8 << 20 : 0), "\(free)")
+                try await StorageTests.create(kms, as: app).expect(isKept ? 201 : 507)
+                _ = try await kms.administrator()
+            }
+            // A file of the operator's is never emptied.
+            try files["reserve"].write("mine".utf8)
+            TestDisk(folders: [files]).set(free: 0)
+            kms.core.storage.look(freeInDatabase: 0)
+            #expect(files["reserve"].content?.count == 4)
         }
     }
 }

@@ -186,4 +186,25 @@ struct AppAPITests {
         "what is no range",
         arguments: ["", "10", "10.0.0.0/33", "10.0.0.1/8", "::/129", "::1/0", "a.example", "10.0.0.0/", "10.0.0.0/-1"])
     func noRanges(text: String) { #expect(AddressRange(text) == nil) }
+
+    @Test("a weak API key and an overlap of more than 30 days are refused")
+    func weakSecrets() async throws {
+        try await TestKMS.run { kms in
+            let admin = try await kms.administrator()
+            let app = try await kms.app("web")
+            let short = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOP"
+            for (secret, status) in [
+                (short, 400), (short + ":", 400), (String(repeating: "ab", count: 30), 400), (short + "Q", 201),
+            ] {
+                let body = #"{"name":"a","add_groups":["\#(app.group)"],"credential":{"secret":"\#(secret)"}}"#
+                try await kms.ask(.post, "/sys/v1/apps", body, as: admin).expect(status, status == 400 ? "random" : nil)
+            }
+            for (field, value) in [
+                ("secret_size", 31), ("secret_size", 257), ("credential_migration_period", 2_592_001),
+            ] {
+                try await kms.ask(.post, "/sys/v1/apps/\(app.id)/reset_secret", #"{"\#(field)":\#(value)}"#, as: admin)
+                    .expect(400, "must be between")
+            }
+        }
+    }
 }

@@ -102,4 +102,21 @@ struct DeletionTests {
             try await kms.ask(.delete, group, as: admin).expect(204)
         }
     }
+
+    @Test("an account is deleted only when it is empty, and not its user's only one")
+    func account() async throws {
+        try await TestKMS.run { kms in
+            let admin = try await kms.administrator()
+            let path = "/sys/v1/accounts/" + (try await kms.account())
+            let group = try await kms.ask(.post, "/sys/v1/groups", #"{"name":"g"}"#, as: admin).json(Group.self).groupID
+            try await kms.ask(.delete, path, as: admin).expect(409, "your only account")
+            let other = try await kms.person("other@localhost", .administrator)
+            try await kms.ask(.post, "/sys/v1/accounts", #"{"name":"second"}"#, as: admin).expect(201)
+            try await kms.ask(.delete, "/sys/v1/groups/\(group)", as: admin).expect(204)
+            try await kms.ask(.delete, path, as: admin).expect(409, "2 user(s)")
+            try await kms.ask(.delete, "/sys/v1/users/\(other.id)/accounts", as: admin).expect(204)
+            try await kms.ask(.post, "/sys/v1/groups", #"{"name":"g"}"#, as: admin).expect(201)
+            try await kms.ask(.delete, path, as: admin).expect(409, "1 group(s)")
+        }
+    }
 }

@@ -2,6 +2,7 @@
 import FortanixAPI
 import FoundationEssentials
 import GRDB
+import Glibc
 import HTTPTypes
 import KMSMaintenance
 import KMSModel
@@ -216,6 +217,73 @@ struct BackupTests {
             #expect(try test(with: stage.folder["copy"].write(#require(live.files["master.key"].content))) == .current)
             #expect(try await !stage.status().contains("untested_master_key"))
             #expect(stage.folder.names == ["backup", "copy"])
+        }
+    }
+
+    @Test("a backup or its test leaves a third of kmsd's disk free, at least 24 MB and at most 1 GB")
+    func headroom() async throws {
+        try await Self.run { stage in
+            let live = stage.kms.directory
+            let disk = TestDisk(folders: [stage.folder, live.files])
+            for (total, megabytes) in [(30, 24), (300, 100), (30_000, 1_000)] {
+                disk.set(free: megabytes * 1_000_000 + 1, total: total * 1_000_000)
+                expectFailure(.inputOutput, "\(megabytes) MB must stay") { try stage.backUp(to: stage.folder["new"]) }
+            }
+            let key = try stage.folder["key"].write(#require(live.files["master.key"].content))
+            expectFailure(.inputOutput, "--scratch") {
+                try BackupTest(of: stage.backup.path, live: live, masterKey: MasterKeySource(file: key.path))
+                    .run(in: stage.folder.path, retentionProblem: { _ in nil }, progress: { _ in }, tell: { _ in })
+            }
+            #expect(stage.folder.names == ["backup", "key"])
+        }
+    }
+
+    @Test("--prune deletes only nightly backups older than the newest intact one, and only as many as help")
+    func pruning() async throws {
+        try await Self.run { stage in
+            let damage = """
+                CREATE TABLE damaged (a); INSERT INTO damaged VALUES (NULL); PRAGMA writable_schema = ON;
+                UPDATE sqlite_master SET sql = 'CREATE TABLE damaged (a NOT NULL)' WHERE name = 'damaged'
+                """
+            let folder = stage.folder
+            let intact = try #require(stage.backup.content)
+            try await DatabaseQueue(path: folder["kmsd-Thu"].write(intact.dropLast(48)).path)
+                .write { try $0.execute(sql: damage) }
+            try folder["kmsd-Fri"].write(Data(repeating: 65, count: 10_000))
+            #expect(link(stage.backup.path, folder["kmsd-Sun"].path) == 0)
+            let disk = TestDisk(folders: [folder, stage.kms.directory.files])
+            /// `spare` is the space beyond the headroom, in halves of a backup.
+            func deleted(spare: Int, prunes: Bool = true) throws -> [String] {
+                let oldestFirst = ["Old", "Fri", "Sun", "Wed", "Mon", "Tue", "Thu"]
+                for (time, day) in oldestFirst.enumerated() {
+                    let file = folder["kmsd-" + day]
+                    if file.mode == nil { try file.write(intact) }
+                    utimes(file.path, [timeval](repeating: timeval(tv_sec: time + 1, tv_usec: 0), count: 2))
+                }
+                disk.set(free: 24_000_000 + spare * intact.count / 2)
+                var backup = Backup(of: stage.kms.directory, to: folder["new"].path)
+                backup.prunes = prunes
+                backup.overwrites = true
+                _ = try? backup.run()
+                return oldestFirst.filter { folder["kmsd-" + $0].mode == nil }
+            }
+            for (spare, days) in [(4, []), (1, ["Wed"]), (-1, ["Wed", "Mon"]), (-3, ["Wed", "Mon"]), (-5, [])] {
+                #expect(try deleted(spare: spare) == days, "\(spare)")
+            }
+            #expect(try deleted(spare: 1, prunes: false).isEmpty)
+            try await stage.kms.execute(damage)
+            #expect(try deleted(spare: 1).isEmpty)
+        }
+    }
+
+    @Test("symbolic links lead neither a backup into the data directory nor a restore elsewhere")
+    func links() async throws {
+        try await Self.run { stage in
+            let data = stage.kms.directory.files
+            #expect(symlink(data.path, stage.target.path) == 0 && mkfifo(stage.folder["pipe"].path, 0o600) == 0)
+            expectFailure(.cannotCreate, "in the data directory") { try stage.backUp(to: stage.target.files["new"]) }
+            expectFailure(.cannotCreate, "not a regular file") { try stage.backUp(to: stage.folder["pipe"]) }
+            expectFailure(.cannotCreate, "a symbolic link") { try stage.restoration().run { _ in } }
         }
     }
 }

@@ -104,4 +104,30 @@ struct DataDirectoryTests {
             #expect(try await pin() == new && new != old)
         }
     }
+
+    @Test("init refuses names and passwords that nobody could use, and creates nothing")
+    func invalidInitialization() throws {
+        let folder = try TestFile.temporaryFolder()
+        defer { folder.remove() }
+        let cases: [(String, (inout Initialization) -> Void)] = [
+            ("not an email", { $0.adminEmail = "admin" }), ("not an email", { $0.adminEmail = "a:b@c" }),
+            ("control character", { $0.adminEmail = "a\u{1B}@c" }), ("--account", { $0.account = "" }),
+            ("--host", { $0.hosts = ["two words"] }),
+            ("not UTF-8", { $0.adminPassword = Secret([UInt8](repeating: 0xFF, count: 8)) }),
+            ("longer than 1024", { $0.adminPassword = Secret([UInt8](repeating: 65, count: 1_025)) }),
+        ]
+        for (words, change) in cases {
+            var initialization = Initialization(directory: DataDirectory(folder["data"].path))
+            change(&initialization)
+            expectFailure(.usage, words) { try initialization.run() }
+        }
+        #expect(folder.names.isEmpty)
+    }
+
+    @Test("change-passphrase refuses a master key that has no passphrase")
+    func noPassphrase() throws {
+        let directory = try TestDirectory.make()
+        defer { directory.files.remove() }
+        expectFailure(.usage, "has no passphrase") { try MasterKeyRotation.rewrap(directory, from: .init()) { .file } }
+    }
 }

@@ -83,4 +83,44 @@ struct ApprovalPolicyTests {
             #expect(first.status == 200 && first.body.signature == second.body.signature)
         }
     }
+
+    @Test("a policy that can never be met, or by fewer approvers than it seems, is refused")
+    func members() async throws {
+        try await TestKMS.run { kms in
+            let board = try await Board(kms, required: 2)
+            let group = "groups/" + board.first.group
+            let first = #"{"app":"\#(board.first.id)"}"#
+            let second = #"{"app":"\#(board.second.id)"}"#
+            func quorum(_ required: Int, _ members: [String]) -> String {
+                #"{"quorum":{"n":\#(required),"members":[\#(members.joined(separator: ","))]}}"#
+            }
+            func set(_ policy: String) async throws -> TestKMS.Answer {
+                try await board.change(.patch, group, #"{"approval_policy":\#(policy)}"#)
+            }
+            let cases: [(String, String)] = [
+                (quorum(2, [first, first]), "twice"), (quorum(2, [first, quorum(1, [second, first])]), "twice"),
+                (quorum(2, [first, #"{"app":"\#(board.first.id.uppercased())"}"#]), "twice"),
+                (quorum(0, [first]), "1 to 100"), (quorum(3, [first, second]), "1 to 100"),
+                (quorum(1, []), "1 to 100"), (quorum(1, Array(repeating: first, count: 101)), "1 to 100"),
+                (quorum(1, [first, quorum(0, [second])]), "1 to 100"),
+                (quorum(1, [first, #"{"user":"\#(board.group)"}"#]), "there is no user"),
+                (quorum(1, [first, #"{"app":"\#(board.group)"}"#]), "there is no app"),
+            ]
+            for (policy, words) in cases { try await set(policy).expect(400, words) }
+            let spare = try await kms.app("spare").id
+            try await board.change(.patch, "apps/\(spare)", #"{"enabled":false}"#).expect(200)
+            try await set(quorum(2, [first, #"{"app":"\#(spare)"}"#])).expect(409, "cannot be met")
+            try await set(quorum(2, [first, second])).expect(200)
+        }
+    }
+
+    @Test("a requester has at most 100 approval requests")
+    func requestLimit() async throws {
+        try await TestKMS.run { kms in
+            let board = try await Board(kms, required: 1)
+            for _ in 0..<100 { _ = try await board.file() }
+            let draft = #"{"method":"PATCH","operation":"/sys/v1/groups/\#(board.group)","body":{}}"#
+            try await board.change(.post, "approval_requests", draft).expect(409, "already have 100")
+        }
+    }
 }
