@@ -86,4 +86,29 @@ struct EntryStoreTests {
     func keysLeaveThisMachineOnlyByTLS(address: String, cause: String?) {
         expect(refusal: cause) { try AgentOptions.parse(["--nginx", address]).store(zone: "zone") }
     }
+
+    @Test func aDirectoryThatEveryoneCouldReadKeepsNoGroup() throws {
+        mkdir(folder, 0o700)
+        chmod(folder, 0o755)
+        try load("a", into: open())
+        #expect(modes == ["700", "700", "700", "600"])
+    }
+
+    @Test func anotherUsersDirectoryIsRefused() {
+        mkdir(folder, 0o755)
+        // Only root can give a directory away.
+        let path = chown(folder, geteuid() + 1, gid_t.max) == 0 ? folder : "/usr"
+        expect(refusal: "belongs to another user") {
+            try AgentOptions.parse(["--dry-run", "--allow-disk", "--output", path]).store(zone: nil).open()
+        }
+    }
+
+    @Test func aMistypedGroupIsRefused() {
+        for name in ["no-such-group", "\(gid_t.max)"] { expect(refusal: "no group") { try open("--group", name) } }
+    }
+
+    @Test(arguments: ["--interval=0", "--interval=86401", "--output=", "--group=0", "--allow-disk", "--timeout=0"])
+    func anUnusableOptionIsRefused(option: String) {
+        #expect(throws: (any Error).self) { try AgentOptions.parse([option]) }
+    }
 }

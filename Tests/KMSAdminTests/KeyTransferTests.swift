@@ -17,6 +17,8 @@ private final class Destination: CopyDestination {
     /// Runs after each import.
     var damage: () throws -> Void = {}
     var isClosed = false
+    /// The result of a test operation with a symmetric key.
+    var isSameKey: Bool?
 
     init() throws {
         server = try ScriptedKMS()
@@ -27,7 +29,7 @@ private final class Destination: CopyDestination {
     func check(_ request: SobjectRequest) {}
     func checkNewVersion(of key: Sobject) {}
     func test(_ body: () throws -> Bool?) throws -> Bool? { try body() }
-    func matches(_ key: Sobject, value: Secret) -> Bool? { nil }
+    func matches(_ key: Sobject, value: Secret) -> Bool? { isSameKey }
 
     func prepare(_ request: SobjectRequest) throws {
         if isClosed { throw CommandFailure(.refused, "no permission") }
@@ -103,6 +105,22 @@ struct KeyTransferTests {
         }
         #expect(try copy { $0.isDryRun = situation == "dry run" }.hasPrefix("www " + outcome))
         #expect(source.changes.isEmpty && destination.imports.isEmpty)
+    }
+
+    @Test(
+        arguments: [
+            ("ABC", nil, "present: same check value"), ("def", true, "failed: The destination has a different"),
+            (nil, true, "present: verified by a test"), (nil, false, "failed: The destination has a different"),
+            (nil, nil, "present: not verified"),
+        ] as [(String?, Bool?, String)])
+    func anExistingSymmetricKeyIsCompared(checkValue: String?, isSame: Bool?, outcome: String) throws {
+        var object = Sobject(kid: "www", name: "www", objType: .aes, keyOps: [.encrypt, .export])
+        object.kcv = "abc"
+        source.objects = [object]
+        object.kcv = checkValue
+        destination.server.objects = [object]
+        destination.isSameKey = isSame
+        #expect(try copy().hasPrefix("www " + outcome))
     }
 
     @Test func aCopyThatSignsWronglyFails() throws {

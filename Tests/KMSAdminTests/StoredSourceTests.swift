@@ -123,4 +123,21 @@ struct StoredSourceTests {
             #expect(host.withdrawals() == [false, false, true])
         }
     }
+
+    @Test(arguments: [
+        ("b.test", "c.test", nil), ("b.test", "a.test", "listed twice"), ("b.test", "../b", "not a host name"),
+        ("key =", "keys =", "is not one of"), ("'k'", "''", "is empty"), ("['i']", "'i'", "must be an array"),
+        ("[[host]]", "[[hosts]]", "is unknown"), ("certificate", "#", "has no \"certificate\""),
+    ])
+    func aMistakeInTheHostsFileIsRefused(old: String, new: String, cause: String?) throws {
+        let folder = try ConfigurationFolder()
+        let tables = ["a", "b"].map { "[[host]]\nname = '\($0).test'\nkey = 'k'\ncertificate = 'c'\nchain = ['i']\n" }
+        expect(refusal: cause) { try HostList.read(folder.write(tables.joined().replacing(old, with: new))) }
+    }
+
+    /// An empty list would remove every host.
+    @Test func anEmptyHostsFileIsRefused() throws {
+        let folder = try ConfigurationFolder()
+        expect(refusal: "no [[host]] table") { try HostList.read(folder.write("")) }
+    }
 }

@@ -98,6 +98,35 @@ struct LegoTests {
         #expect(marks.contains(chain.publicKeyDigest + ".compromised") == (reason == 1))
     }
 
+    private func checkSiteVariables() throws {
+        let web = try SimulatedServer(.adoptedWithRenewal, isListed: true)
+        let shared = try folder.write("A=shared\nB=shared\nC=shared\n", to: "nginx-sync.conf")
+        setenv("KMSCTL_OPTIONS_FILE", shared, 1)
+        setenv("D", "shell", 1)
+        mkdir(folder.path + "/nginx-sync.d", 0o700)
+        try folder.write("E=other\n", to: "nginx-sync.d/shop.example.com.conf")
+        try folder.write("B=own\nC_FILE=own\n", to: "nginx-sync.d/WWW.example.com.conf")
+        var variables: [String: String] = [:]
+        var host = try web.host()
+        host.session = { _ in web.session() }
+        host.acmeClient = { settings in
+            variables = Mirror(reflecting: settings.options).descendant("variables") as? [String: String] ?? [:]
+            return web
+        }
+        web.clock.advance(days: 70)
+        let observer = try Observer(host)
+        _ = try SiteSync(observer, options: SiteSync.Options()).run(observer.inventory.syncedSites())
+        #expect(["A", "B", "C", "C_FILE", "D", "E"].map { variables[$0] } == ["shared", "own", nil, "own", nil, nil])
+        try folder.write("LEGO_OPTIONS=--http\n", to: "nginx-sync.d/WWW.example.com.conf")
+        web.clock.advance(days: 70)
+        #expect(try web.sync()?.failure?.message.contains("sets LEGO_OPTIONS") == true)
+    }
+
+    @Test func aSiteGetsTheVariablesOfItsOwnFileAndNoneOfTheShell() async {
+        // The test changes the environment, so it gets a process of its own.
+        await #expect(processExitsWith: .success) { try LegoTests().checkSiteVariables() }
+    }
+
     @Test func onlyItsOwnerReadsAnAccountKey() throws {
         let file = try "/accounts/kmsctl-imported/\(ACMEAccount.generate(inState: folder.path).id).key"
         for (path, mode) in [(file, 0o600), ("/accounts", 0o700)] {

@@ -18,6 +18,7 @@ final class ReportingKMS: KeyManager {
     /// What the web servers have reported; nil for a KMS without reports.
     var servers: [FleetTable.Server]?
     var servings: [FleetTable.Serving]?
+    var renewer: (any RenewerEntry)?
     private(set) var revokedVersions: [String] = []
     private(set) var keyRequests: [SobjectRequest] = []
     private(set) var reports: [ServerReport] = []
@@ -26,6 +27,7 @@ final class ReportingKMS: KeyManager {
 
     init(_ memory: MemoryKMS) { self.memory = memory }
 
+    func renewerEntry(ofGroup name: String) throws -> (any RenewerEntry)? { renewer }
     func send(_ report: ServerReport) { reports.append(report) }
     func reportedServers(ofGroup id: String?) -> [FleetTable.Server]? { servers }
     func servings(ofKey name: String) -> [FleetTable.Serving]? { servings }

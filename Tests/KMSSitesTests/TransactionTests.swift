@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import CProcess
 import CommandSupport
 import Foundation
 import KMSNginx
@@ -73,5 +74,62 @@ struct TransactionTests {
         let before = web.files
         #expect(failureMessage { try Transaction.run(nginx, editor.apply) }.contains("has changed since"))
         #expect(web.files == before)
+    }
+
+    /// The owner, group and mode of a file, and the values of an extended attribute and of its ACL.
+    private func attributes(of name: String) -> [[UInt32]] {
+        var status = stat()
+        stat(web.path(name), &status)
+        let values = ["user.note", "system.posix_acl_access"].map { attribute in
+            var value = [UInt32](repeating: 0, count: 16)
+            _ = getxattr(web.path(name), attribute, &value, 64)
+            return value
+        }
+        return [[status.st_uid, status.st_gid, status.st_mode]] + values
+    }
+
+    @Test(arguments: [mode_t(0o604), 0o2750])
+    func aReplacedFileKeepsItsOwnerAndAttributes(mode: mode_t) throws {
+        let file = web.path("a")
+        _ = setxattr(file, "user.note", "kept", 4, 0)
+        // The directory's default ACL would let the user 1 read each new file.
+        let acl: [UInt32] = [2, 0x6_0001, .max, 0x4_0002, 1, 0x4_0004, .max, 0x4_0010, .max, 0x20, .max]
+        _ = setxattr(web.path(""), "system.posix_acl_default", acl, acl.count * 4, 0)
+        // Only root can give a file away. Another user can choose among its groups.
+        var groups = [gid_t](repeating: getegid(), count: 256)
+        _ = getgroups(256, &groups)
+        if chown(file, 1, 2) != 0 { chown(file, geteuid(), groups.first { $0 != getegid() } ?? getegid()) }
+        chmod(file, mode)
+        let before = attributes(of: "a")
+        let transaction = Transaction(nginx.server)
+        try transaction.write([1], to: file)
+        #expect(attributes(of: "a") == before)
+        try transaction.rollBack()
+        #expect(attributes(of: "a") == before && server.text(of: "a") == "old")
+        try transaction.stage([2], in: file)
+        #expect(attributes(of: "a") == before && attributes(of: "a.previous") == before)
+    }
+
+    @Test func aSecondStagingKeepsTheFirstBackup() throws {
+        let transaction = Transaction(nginx.server)
+        for byte in [UInt8(1), 2] { try transaction.stage([byte], in: web.path("a")) }
+        #expect(server.text(of: "a.previous") == "old")
+    }
+
+    @Test func aLinkStaysALink() throws {
+        symlink("a", web.path("link"))
+        try Transaction(nginx.server).write(Array("new".utf8), to: web.path("link"))
+        #expect(server.text(of: "a") == "new")
+    }
+
+    @Test func aFailedRollbackKeepsTheFilesThatCameEarlier() throws {
+        let message = failureMessage {
+            try Transaction.run(nginx) { transaction in
+                try transaction.write(Array("needed".utf8), to: web.path("b"))
+                transaction.onFailure { throw CommandFailure(.input, "second") }
+                throw CommandFailure(.input, "first")
+            }
+        }
+        #expect(message == "first; the rollback failed too: second" && server.text(of: "b") == "needed")
     }
 }

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+import KMSSites
+import TestSupport
+import Testing
+
+/// `kmsctl nginx sync --key` moves a site only to a key that can serve it.
+struct KeyMoveTests {
+    private func move(_ web: SimulatedServer, to key: String) throws {
+        var host = try web.host()
+        host.session = { _ in web.session() }
+        var options = SiteSync.Options()
+        options.renewal.newKey = key
+        options.checksAll = true
+        let observer = try Observer(host)
+        let outcomes = try SiteSync(observer, options: options).run(observer.inventory.syncedSites())
+        if let failure = outcomes.first?.failure { throw failure }
+    }
+
+    @Test(arguments: [
+        (SimulatedServer.Kind.joined, "sync cannot move"), (.adopted, "sync cannot move"),
+        (.adoptedWithRenewal, "is not the key's name"),
+    ])
+    func onlyASiteOfThisServerMovesToAKeysOwnName(kind: SimulatedServer.Kind, cause: String) throws {
+        let web = try SimulatedServer(kind, isListed: true)
+        #expect(failureMessage { try move(web, to: "alias") }.contains(cause) && web.orders == 0)
+    }
+
+    @Test func twoSitesDoNotMoveToOneKey() throws {
+        let admin = try SimulatedOperator(sites: ["a", "b"])
+        try admin.adopt()
+        admin.expectRefusal("needs a site with one certificate") { try move(admin.web, to: "a-test") }
+    }
+}
