@@ -36,6 +36,8 @@ struct ChangeAPITests {
                 ],
                 "UPDATE_KEY_OPS": [#"{"key_ops":["VERIFY","APPMANAGEABLE"]}"#],
                 "UPDATE_SOBJECTS_ENABLED_STATE": [#"{"enabled":false}"#],
+                "ACTIVATE_SOBJECTS": [#"{"activation_date":"20910101T000000Z"}"#],
+                "REVOKE_SOBJECTS": [#"{"deactivation_date":"20920101T000000Z"}"#],
                 "MOVE_SOBJECTS": [#"{"group_id":"\#(other)"}"#],
             ]
             for permission in fields.keys {
@@ -43,7 +45,8 @@ struct ChangeAPITests {
                     kms, of: [web.group, other], [permission, "CREATE_SOBJECTS"])
                 for (needed, bodies) in fields {
                     for body in bodies {
-                        let kid = try await ChangeAPITests.makeKey(kms, as: web.authorization)
+                        let start = needed == "ACTIVATE_SOBJECTS" ? #","activation_date":"20900101T000000Z""# : ""
+                        let kid = try await ChangeAPITests.makeKey(kms, as: web.authorization, start)
                         let status = try await kms.ask(.patch, "/crypto/v1/keys/\(kid)", body, as: app).status
                         #expect(status == (needed == permission ? 200 : 403), "\(permission): \(body)")
                     }
