@@ -105,13 +105,19 @@ struct AWSKeyLifeTests {
     @Test func whatAWSCannotStoreCreatesNoKey() throws {
         let publicKey = Secret(try BackendKeys.get().ec.subjectPublicKeyInfo())
         kms.expect("", fails: .unsupported, "without its private key") { try backend.imported(.ec(), publicKey) }
-        kms.expect("", fails: .unsupported, "does not import") { try backend.imported(.sized(.mldsa, 15_616), publicKey) }
-        kms.expect("", fails: .invalid, "at most 256") { try backend.generated(.ec().with(\.attributes, ["id": filler(86)])) }
+        kms.expect("", fails: .unsupported, "does not import") {
+            try backend.imported(.sized(.mldsa, 15_616), publicKey)
+        }
+        kms.expect("", fails: .invalid, "at most 256") {
+            try backend.generated(.ec().with(\.attributes, ["id": filler(86)]))
+        }
     }
 
     @Test func aKeyThatIsBeingDeletedIsNotSelectedAgain() throws {
         for (state, id) in [("Disabled", "k"), ("PendingDeletion", nil)] {
-            try kms.expect("$alias -> " + awsKey(state: state), returns: id) { try backend.admin.wholeKey(named: "web", deadline: soon) }
+            try kms.expect("$alias -> " + awsKey(state: state), returns: id) {
+                try backend.admin.wholeKey(named: "web", deadline: soon)
+            }
         }
     }
 

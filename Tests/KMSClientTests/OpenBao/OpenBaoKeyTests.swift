@@ -150,7 +150,10 @@ struct OpenBaoKeyTests {
             POST $web/set-certificate {"certificate_chain":\(quoted(pem)),"version":2} -> 204
             GET $web -> \(transitKey(versions: 2, chain: pem))
             """, returns: "web/2/0=web"
-        ) { try backend.imported(KeySpecification(name: "web", type: .certificate, operations: []), Secret(certificate.der)) }
+        ) {
+            try backend.imported(
+                KeySpecification(name: "web", type: .certificate, operations: []), Secret(certificate.der))
+        }
     }
 
     @Test func aFurtherVersionTravelsWrapped() throws {

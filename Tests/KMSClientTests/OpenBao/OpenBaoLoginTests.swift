@@ -65,13 +65,16 @@ struct OpenBaoLoginTests {
     @Test func aRefusedPasswordPausesLoginsToo() throws {
         let backend = try backend("auth = 'userpass'")
         let logIn = { try backend.logIn("a:canary") }
-        kms.expect(#"POST /v1/auth/userpass/login/a {"password":"canary"} -> 403"#, fails: .unauthenticated, "403", logIn)
+        kms.expect(
+            #"POST /v1/auth/userpass/login/a {"password":"canary"} -> 403"#, fails: .unauthenticated, "403", logIn)
         kms.expect("", fails: .unauthenticated, "logins pause", logIn)
     }
 
     @Test func aRoleThatLimitsUsesIsReported() throws {
         let backend = try backend("auth = 'approle'")
-        try kms.expect(#"$approle -> 200 {"auth":{"client_token":"t","num_uses":5}}"#) { try backend.logIn("name:canary-secret") }
+        try kms.expect(#"$approle -> 200 {"auth":{"client_token":"t","num_uses":5}}"#) {
+            try backend.logIn("name:canary-secret")
+        }
         expectText(backend.loginReport?.warning?.detail, has: "only 5 requests")
     }
 
