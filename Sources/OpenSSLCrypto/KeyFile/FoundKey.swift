@@ -24,7 +24,10 @@ package struct FoundKey: Sendable {
     static func with<Result>(
         _ der: Secret, in context: LibraryContext, _ body: (OpaquePointer) -> Result?
     ) -> Result? {
-        ParsedDER.with(
+        // After a failure, OpenSSL 3.0.2 and 3.0.13 leave dozens of marks in the error queue, and each stops one cleanup.
+        let hostsError = ERR_peek_last_error()
+        defer { while ERR_peek_last_error() != hostsError, ERR_pop_to_mark() == 1 {} }
+        return ParsedDER.with(
             der, in: context, { d2i_AutoPrivateKey_ex(nil, $0, $1, context.pointer, nil) }, free: { EVP_PKEY_free($0) },
             body)
     }
