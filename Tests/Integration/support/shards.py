@@ -138,6 +138,8 @@ def table_errors(clone: Path) -> list[str]:
     runs = all_runs(clone)
     files = sorted(str(file.relative_to(clone / TESTS)) for file in (clone / TESTS).rglob(TEST_FILES))
     errors = [f"No shard has {file}." for file in files if not any(run.includes(file) for run in runs)]
+    misnamed = [file.name for file in (clone / TESTS).rglob("*_test.py") if not file.match(TEST_FILES)]
+    errors += [f"Rename {name} to test_….py." for name in misnamed]
     places = sorted({place for run in runs for place in (*run.tests, *run.without, *run.first)})
     return errors + [f"{place} does not exist." for place in places if not exists(clone, place)]
 

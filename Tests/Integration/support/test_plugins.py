@@ -8,8 +8,6 @@ import pytest
 from expected_skips import MACHINE_LIMITS
 from processes import clean_environment, output_of, run
 
-pytestmark = pytest.mark.slow
-
 TABLES = """
 @pytest.mark.parametrize("key", [{"bits": bits} for bits in range(20)], ids=str)
 @pytest.mark.parametrize(("hash", "padding"), [("sha1", 1), ("sha1", 2), ("sha2", 1), ("sha2", 2)])
@@ -51,6 +49,7 @@ def names(outcome, output):
     return set(re.findall(rf"^{outcome} \S+::(\w+)", output, re.MULTILINE))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("option", ["--quick", "--short-tables"])
 def test_a_short_table_keeps_each_value(project, option):
     run_pytest = project({"test_a.py": TABLES})
@@ -68,13 +67,22 @@ def test_the_quick_tier_has_all_that_is_not_declared_slow(project):
             "test_a.py": "def test_quick(): pass\n@pytest.mark.slow\ndef test_slow(): pass",
             "new/test_b.py": "pytestmark = []  # not pytest.mark.slow\ndef test_new(): pass",
             "test_c.py": "import not_installed\npytestmark = pytest.mark.slow",
+            "test_e.py": "import not_installed\npytestmark: list = [mark.slow]",
+            "test_f.py": "pytestmark = [] if True else [pytest.mark.slow]\ndef test_condition(): pass",
+            "test_g.py": "pytestmark = pytest.mark.slow\npytestmark = []\ndef test_replaced(): pass",
             "browser/conftest.py": "import not_installed",
             "browser/test_d.py": "pytestmark = [pytest.mark.root, pytest.mark.slow]",
         }
     )
     code, output = run_pytest("--quick")
-    assert (code, names("PASSED", output)) == (0, {"test_quick", "test_new"}), output
+    assert (code, names("PASSED", output)) == (0, {"test_quick", "test_new", "test_condition", "test_replaced"}), output
     assert names("PASSED", run_pytest("test_a.py", "--short-tables")[1]) == {"test_quick", "test_slow"}
+
+
+@pytest.mark.slow
+def test_a_syntax_error_names_its_file(project):
+    code, output = project({"test_a.py": "def test_a(:"})("--quick")
+    assert code != 0 and 'test_a.py", line 2' in output, output
 
 
 @pytest.mark.parametrize("limit", MACHINE_LIMITS)
@@ -83,11 +91,13 @@ def test_the_summary_names_what_the_machine_cannot_run(project, limit):
     assert code == 0 and re.search(rf"(?m)^{limit}: \S+::test_other$", output), output
 
 
+@pytest.mark.slow
 def test_a_size_is_short_only_with_the_tables(project):
     run_pytest = project({"test_a.py": "def test_size(size): print(f'{size(short=5, whole=100)} rounds')"})
     assert "5 rounds" in run_pytest("--short-tables")[1] and "100 rounds" in run_pytest()[1]
 
 
+@pytest.mark.slow
 def test_bounds_are_checked_on_request(project):
     cases = "def test_over(bound): bound(3, 2, 'seconds')\ndef test_under(bound): bound(1, 2, 'seconds')"
     run_pytest = project({"test_a.py": f"{cases}\ndef test_other(): pass"})
@@ -97,6 +107,7 @@ def test_bounds_are_checked_on_request(project):
     assert "seconds: 3.00 is over the bound of 2.00" in output
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text, code",
     [

@@ -63,7 +63,7 @@ def project(root, tmp_path):
 
 
 def test_every_file_is_in_a_shard(root):
-    assert table_errors(root) == []
+    assert table_errors(root) == [], "Each test file needs a shard in Tests/Integration/shards.toml."
 
 
 @pytest.mark.slow
@@ -103,10 +103,11 @@ def test_a_second_run_waits_for_the_first(project):
     "file, text, error",
     [
         ("other/test_c.py", "def test_c(): pass", "No shard has other/test_c.py."),
+        ("first/c_test.py", "def test_c(): pass", "Rename c_test.py"),
         ("first/test_b.py", "def test_b(): pass", "first/test_b.py::test_elsewhere does not exist."),
         ("first/test_c.py", "import pytest\n@pytest.mark.http3\ndef test_c(): pass", "No shard runs"),
     ],
-    ids=["folder", "renamed", "newer Debian"],
+    ids=["folder", "file name", "renamed", "newer Debian"],
 )
 def test_a_test_without_a_shard_is_an_error(project, file, text, error):
     project.write(TESTS / file, text)

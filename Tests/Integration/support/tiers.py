@@ -32,10 +32,13 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @cache
 def is_declared_slow(file: Path) -> bool:
-    """Whether the file's `pytestmark` has the mark. This reads the file without importing it."""
-    assignments = (node for node in ast.parse(file.read_text()).body if isinstance(node, ast.Assign))
-    marks = [ast.unparse(node.value) for node in assignments if ast.unparse(node.targets[0]) == "pytestmark"]
-    return any("pytest.mark.slow" in text for text in marks)
+    """Whether the file's last `pytestmark` has the mark without a condition. This does not import the file."""
+    marks = []
+    for node in ast.parse(file.read_text(), file).body:
+        match node:
+            case ast.Assign([ast.Name("pytestmark")], value) | ast.AnnAssign(ast.Name("pytestmark"), _, value):
+                marks = value.elts if isinstance(value, ast.List | ast.Tuple) else [value]
+    return any(ast.unparse(mark) in ("pytest.mark.slow", "mark.slow") for mark in marks)
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
