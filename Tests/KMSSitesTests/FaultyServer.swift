@@ -25,6 +25,8 @@ final class FaultyServer: ServerControl {
     var program: NginxProgram?
     /// Whether a site needs a recent sync.
     var checksSchedule = false
+    /// Adds what only systemd or a second KMS can show.
+    var amend: (inout Observation) -> Void = { _ in }
 
     init(_ kind: SimulatedServer.Kind) throws {
         web = try SimulatedServer(kind, isListed: true)
@@ -107,7 +109,10 @@ final class FaultyServer: ServerControl {
 
     func status(_ depth: Observer.Depth = .full) throws -> SiteStatus {
         let observer = try observer()
-        return observer.status(of: try #require(observer.inventory.sites.first), depth)
+        let observed = observer.status(of: try #require(observer.inventory.sites.first), depth)
+        var observation = observed.observation
+        amend(&observation)
+        return SiteStatus(observed.site, observation)
     }
 
     // MARK: NGINX

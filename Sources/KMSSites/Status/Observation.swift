@@ -49,7 +49,7 @@ package struct Observation {
     }
 
     /// Whether anything will run the site's next step.
-    enum Schedule {
+    package enum Schedule {
         case running
         /// The timer that the adoption enabled is not running.
         case stopped(timer: String)
@@ -110,7 +110,7 @@ package struct Observation {
     var history: [CertificateChain] = []
     /// The fingerprints of those that some clients of the installed chain would reject.
     var downgrades: Set<String> = []
-    var fallbackGap: CommandFailure?
+    package var fallbackGap: CommandFailure?
     var isInFallback: Bool = false
 
     // The CA and the timers.
@@ -123,7 +123,7 @@ package struct Observation {
     package var renewalTime: Int64? { renewalFacts?.nextOrder }
     /// Why NGINX would not answer the renewer's challenges.
     var challengeGap: CommandFailure?
-    var schedule: Schedule = .running
+    package var schedule: Schedule = .running
     /// What only an attempt shows, as sync has recorded it.
     var attempts: SyncState.Entry = SyncState.Entry()
 

@@ -18,7 +18,7 @@ package struct SiteStatus {
     package var severity: Finding.Level { differences.first?.kind.severity ?? .ok }
 
     /// This is a pure function of its arguments.
-    init(_ site: Site, _ observation: Observation) {
+    package init(_ site: Site, _ observation: Observation) {
         self.site = site
         self.observation = observation
         steps = observation.steps(for: site)

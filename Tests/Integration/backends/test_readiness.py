@@ -15,8 +15,6 @@ from pages import code_block
 from processes import output_of, run, wait_until
 from services.openbao import PROGRAM
 
-pytestmark = pytest.mark.slow
-
 
 def requests_of_handshake(two, *name) -> list[str]:
     """Those that are no readiness check. The handshake must not open a connection."""
@@ -77,6 +75,7 @@ def test_one_request_after_a_start_and_a_reload(two):
         two.nginx.reload()
 
 
+@pytest.mark.slow
 def test_one_request_after_a_restart_of_the_kms(two):
     two.add_key()
     start(two, keep_ready_interval=1)
@@ -92,6 +91,7 @@ def test_one_request_after_a_restart_of_the_kms(two):
     assert two.works() and two.front.count("/sign") == signatures + 2 and two.front.count("/session/auth") == logins
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("two", ["fortanix-openbao", "openbao-fortanix"], indirect=True)
 def test_no_lookup_for_the_first_client_of_many_sites(two):
     names = [f"s{number:02}.test" for number in range(12)]
@@ -102,6 +102,7 @@ def test_no_lookup_for_the_first_client_of_many_sites(two):
     assert [len(requests_of_handshake(two, name)) for name in names] == [1] * len(names)
 
 
+@pytest.mark.slow
 def test_the_setting_turns_it_off_and_a_short_program_has_none(two):
     two.add_key()
     start(two, keep_ready_interval=0)
@@ -114,6 +115,7 @@ def test_the_setting_turns_it_off_and_a_short_program_has_none(two):
     assert two.front.count("refresh") == two.front.count("health") == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("two", ["aws-fortanix"], indirect=True)
 def test_a_cloud_gets_no_billed_request(two):
     two.add_key()
@@ -123,6 +125,7 @@ def test_a_cloud_gets_no_billed_request(two):
     assert b"authorization" not in two.front.seen.lower() and gauges(two)["Backend"] == [1]
 
 
+@pytest.mark.slow
 def test_the_token_of_an_idle_fallback_stays_valid(two):
     """The role cannot log in a second time."""
     front = two.put_front_before_fallback()
@@ -134,6 +137,7 @@ def test_the_token_of_an_idle_fallback_stays_valid(two):
     assert two.works() and front.count("/login") == 1
 
 
+@pytest.mark.slow
 def test_a_dead_fallback_shows_in_the_gauge_and_the_log(two):
     front = two.put_front_before_fallback()
     two.add_key()
@@ -147,6 +151,7 @@ def test_a_dead_fallback_shows_in_the_gauge_and_the_log(two):
     wait_until(lambda: gauges(two)["Second"] == [0] and two.lines("no usable copy of the key"), "the missing key")
 
 
+@pytest.mark.slow
 def test_a_fallback_that_denies_signatures_is_not_ready(two):
     front = two.put_front_before_fallback()
     two.add_key()
@@ -160,6 +165,7 @@ def test_a_fallback_that_denies_signatures_is_not_ready(two):
     wait_until(lambda: two.works() and gauges(two)["Second"] == [1], "the return")
 
 
+@pytest.mark.slow
 def test_a_retired_version_in_the_fallback_is_not_ready(two):
     two.add_key()
     start(two)
@@ -171,6 +177,7 @@ def test_a_retired_version_in_the_fallback_is_not_ready(two):
     wait_until(lambda: gauges(two)["Second"] == [0], "the retirement")
 
 
+@pytest.mark.slow
 def test_doctor_tries_a_rejected_role_once(two):
     front = two.put_front_before_fallback()
     two.add_key()
@@ -181,6 +188,7 @@ def test_doctor_tries_a_rejected_role_once(two):
     assert front.count("/login") == 1
 
 
+@pytest.mark.slow
 def test_a_key_that_is_enabled_again_can_use_the_fallback(two):
     two.add_key()
     start(two, keep_ready_interval=1)
@@ -196,6 +204,7 @@ def test_a_key_that_is_enabled_again_can_use_the_fallback(two):
     assert refused and two.works()
 
 
+@pytest.mark.slow
 def test_workers_and_traffic_do_not_lock_a_role(two):
     front = two.put_front_before_fallback()
     two.add_key()
@@ -217,6 +226,7 @@ def test_workers_and_traffic_do_not_lock_a_role(two):
     assert two.works()
 
 
+@pytest.mark.slow
 def test_the_manual_unlocks_a_role(two):
     new_role(two)
     server = two.second.server

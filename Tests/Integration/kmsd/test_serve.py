@@ -1,6 +1,7 @@
 """`kmsd serve` applies its settings, and makes its checks before it serves. The Swift tests have the rules."""
 
 import sqlite3
+import time
 from contextlib import closing
 
 import pytest
@@ -8,6 +9,7 @@ import pytest
 from kmsd_api import basic
 from processes import clean_environment, output_of, run
 
+LONG_AGO = "20200101T000000Z"
 KEYS = "/crypto/v1/keys"
 LOGIN = "/sys/v1/session/auth"
 SIGN = ("POST", "/crypto/v1/sign", {"key": {"name": "key"}, "hash_alg": "SHA256", "data": "AAAA"})
@@ -28,13 +30,17 @@ def stopped(new_module_kms):
     return kms
 
 
+def make_overdue(kms):
+    with closing(sqlite3.connect(kms.data / "kmsd.sqlite")) as db, db:
+        change = f"json_set(attributes, '$.scheduled_deletion.date', '{LONG_AGO}')"
+        db.execute(f"UPDATE sobject SET attributes = {change} WHERE name = 'overdue'")
+
+
 @pytest.fixture
 def serve(stopped):
     def start(*settings: str):
         stopped.arguments = [f"--set={setting}" for setting in settings]
-        with closing(sqlite3.connect(stopped.data / "kmsd.sqlite")) as db, db:
-            change = "json_set(attributes, '$.scheduled_deletion.date', '20200101T000000Z')"
-            db.execute(f"UPDATE sobject SET attributes = {change} WHERE name = 'overdue'")
+        make_overdue(stopped)
         stopped.start()
         return stopped
 
@@ -63,6 +69,11 @@ def test_a_standby_signs_and_changes_nothing(serve):
         assert app.expect(200, "GET", "/sys/v1/backup").json()["standby"]
         assert "standby" in app.expect(403, "DELETE", f"{KEYS}/{kms.overdue}").text
         assert "standby" in admin.expect(403, "POST", "/sys/v1/users/change_password", password).text
+    make_overdue(kms)
+    # A primary looks for due deletions every second.
+    time.sleep(2.5)
+    with closing(sqlite3.connect(kms.data / "kmsd.sqlite")) as db:
+        assert LONG_AGO in db.execute("SELECT attributes FROM sobject WHERE name = 'overdue'").fetchone()[0]
 
 
 def test_settings_reach_the_server(serve):

@@ -35,9 +35,6 @@ struct FindingKindTests {
             FleetRulesTests.badSites.map(\.kind), FleetRulesTests.badMachines.map(\.kind),
             SiteRulesTests.badFacts.map(\.fact.kind),
         ]
-        // These need systemd, or a configured second KMS.
-        let elsewhere: Set<FindingKind> = [.timerStopped, .fallbackBehind]
-        #expect(Set(FindingKind.allCases.filter { $0.row.level != .ok }).subtracting(tables.joined()) == elsewhere)
-        #expect(elsewhere.allSatisfy { $0.severity == .failure })
+        #expect(Set(FindingKind.allCases.filter { $0.row.level != .ok }).subtracting(tables.joined()) == [])
     }
 }

@@ -88,6 +88,8 @@ struct SiteRulesTests {
                 server.failsTest = true
                 try server.sync()
             },
+            row(.timerStopped, .renewal) { $0.amend = { $0.schedule = .stopped(timer: "kms-nginx-sync.timer") } },
+            row(.fallbackBehind, .failover) { $0.amend = { $0.fallbackGap = CommandFailure(.notFound, "no key") } },
             row(.formerKey, .backup) { server in
                 let backup = server.web.kms.stored
                 _ = try server.kms.rotate(key: "www")
