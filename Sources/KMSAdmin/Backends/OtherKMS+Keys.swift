@@ -54,10 +54,17 @@ extension OtherKMS: KeyManager {
     }
 
     package func rotate(key name: String) throws -> Sobject {
-        guard try existing(name)?.enabled != false else {
+        let old = try existing(name)
+        guard old?.enabled != false else {
             throw CommandFailure(.refused, "this KMS cannot rotate a disabled key", remedy: "Enable it first.")
         }
-        return Sobject(try administer { try $0.rotate(wholeKey: try wholeKey(name), deadline: deadline) })
+        let new = Sobject(try administer { try $0.rotate(wholeKey: try wholeKey(name), deadline: deadline) })
+        if let old, old.hasProgramsNames {
+            Output.note(
+                "the ID and the label that a program gave the key stay with the old version; select the new version by the"
+                    + " label \"\(name)\"")
+        }
+        return new
     }
 
     package func plans(for change: KeyChange, keys names: [String], allVersions: Bool) throws -> [KeyChangePlan] {
@@ -135,5 +142,15 @@ extension KeySpecification {
         curve = request.ellipticCurve
         bits = request.keySize ?? curve?.bits ?? request.value.map { $0.count * 8 }
         attributes["id"] = request.customMetadata?[PKCS11Metadata.id].flatMap(PercentCoding.decode)
+    }
+}
+
+extension Sobject {
+    /// Whether a PKCS#11 program has chosen an ID or a label that the KMS does not know the key by.
+    fileprivate var hasProgramsNames: Bool {
+        let own = [kid, name].compactMap(\.self).map { PercentCoding.encode($0.utf8) }
+        return [PKCS11Metadata.id, PKCS11Metadata.label].compactMap { customMetadata?[$0] }.contains {
+            !own.contains($0)
+        }
     }
 }

@@ -119,8 +119,21 @@ package final class AdminClient {
 
     package func view(_ key: Sobject) -> KeyView {
         KeyView(
-            key, token: tokens.label(of: key, self), isOnlyToken: !tokens.areSeveral,
+            withoutInheritedNames(key), token: tokens.label(of: key, self), isOnlyToken: !tokens.areSeveral,
             group: key.groupID.flatMap { names.name(of: $0, in: .groups, self) })
+    }
+
+    /// The key as the module shows it to programs.
+    private func withoutInheritedNames(_ key: Sobject) -> Sobject {
+        do {
+            return try InheritedName.removed(from: key) { name in
+                InheritedName.held(among: try all(Sobject.self, where: [name.filter])).contains(name)
+            }
+        } catch {
+            Output.noteOnce(
+                "cannot check whether a replaced key has passed on its ID: \(CommandFailure(error).message)")
+            return key
+        }
     }
 
     package func get<Answer: Decodable>(_ path: String, doing: String, as type: Answer.Type) throws -> Answer {

@@ -91,6 +91,7 @@ extension FortanixDSM {
         let entries = try entries(filter, page: page, deadline: deadline)
         var keys: [KeyDescription] = []
         keys.reserveCapacity(entries.count)
+        let held = InheritedName.held(among: entries.lazy.compactMap(\.sobject))
         for entry in entries {
             switch entry {
             case .unreadable(let kid, let reason):
@@ -103,7 +104,7 @@ extension FortanixDSM {
                     continue
                 }
                 let value = try certificate(sobject, kid: kid, deadline: deadline)
-                let named = try withoutInheritedNames(sobject, among: entries, deadline: deadline)
+                let named = try withoutInheritedNames(sobject, held: held, deadline: deadline)
                 let key = KeyDescription(named, id: KeyID(kid), certificate: value)
                 keys.append(key)
                 keys += FortanixIssuers.descriptions(of: key, metadata: sobject.customMetadata)
