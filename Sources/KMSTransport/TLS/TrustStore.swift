@@ -82,8 +82,10 @@ final class TrustStore: @unchecked Sendable {
                 var content: UnsafeMutablePointer<UInt8>?
                 var count = 0
                 ERR_set_mark()
-                // This label also selects ordinary certificates.
-                let isRead = PEM_bytes_read_bio(&content, &count, nil, PEM_STRING_X509_TRUSTED, input, nil, nil) == 1
+                // This label also selects ordinary certificates. Without the callback, an encrypted block would prompt.
+                let isRead =
+                    PEM_bytes_read_bio(&content, &count, nil, PEM_STRING_X509_TRUSTED, input, { _, _, _, _ in -1 }, nil)
+                    == 1
                 let error = ERR_peek_last_error()
                 ERR_pop_to_mark()
                 // The reason is in bits 0–22; this one is how the end of the input looks.
