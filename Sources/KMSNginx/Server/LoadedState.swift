@@ -18,9 +18,12 @@ package final class LoadedState {
     private lazy var lacksReferences: Bool = {
         guard let digests else { return false }
         let named = configuration.keys.compactMap { KeySource($0, in: configuration).reference?.publicKey }
-        let engineKeys = configuration.keys.filter { KeySource(withoutFile: $0)?.isInKMS == true }
-        return Set(digests.dropFirst()).count < Set(named).count + Set(engineKeys).count
+        return Set(digests.dropFirst()).count < Set(named).count + engineKeys.count
     }()
+
+    private var engineKeys: Set<String> {
+        Set(configuration.keys.filter { KeySource(withoutFile: $0)?.isInKMS == true })
+    }
 
     private static var digestSize: Int { 32 }
 
@@ -44,8 +47,7 @@ package final class LoadedState {
     /// Whether NGINX read other settings at its start than the file has now.
     package func hasOtherSettings(than settings: SettingsDigest) -> Bool {
         guard let loaded = digests?.first else {
-            let hasEngineKey = configuration.keys.contains { KeySource(withoutFile: $0)?.isInKMS == true }
-            guard digests == nil || hasEngineKey else { return false }
+            guard digests == nil || !engineKeys.isEmpty else { return false }
             // Without the NGINX module, or with only libp11's keys, a change is visible only until the next reload.
             guard let file = settings.path, hasChanged(file) else { return false }
             return process.libraries.contains { $0.hasSuffix("kms_pkcs11.so") }

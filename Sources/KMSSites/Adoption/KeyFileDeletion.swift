@@ -82,7 +82,7 @@ package final class KeyFileDeletion: SiteChange {
             (site, site.edits.reversed().compactMap(AdoptedKeyFile.init).filter { seen.insert($0.source).inserted })
         }.filter { !$0.files.isEmpty }
         let paths: [String] = candidates.flatMap { [nginx.file($0.site.keyFile)] + $0.files.flatMap(\.paths) }
-        let users: FileUsers = FileUsers(nginx, of: paths)
+        let users = FileUsers(nginx, of: paths)
         if !users.gaps.isEmpty {
             caveats.append("The search for other users of the files could not cover \(Output.firstFew(users.gaps)).")
         }
