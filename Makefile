@@ -49,7 +49,7 @@ UNKNOWN_SHARDS = $(filter-out unit $(SHARDS),$(SHARD))
 # Otherwise make would accept these, and then run everything.
 MISSPELLED := $(strip $(foreach name,shard shards SHARDS resume test only,$(if $(findstring command,$(origin $(name))),$(name))))
 $(if $(MISSPELLED),$(error There is no variable $(MISSPELLED). Set SHARD, RESUME, TEST or ONLY, in upper case))
-BENCH_PROGRAMS := load request sign handshakes quic_handshakes distance
+BENCH_PROGRAMS := load request sign listing handshakes quic_handshakes distance
 SWIFT_FILES := Sources Tests Benchmarks/shortcuts Package.swift
 MAN := docs/man
 

@@ -11,7 +11,9 @@ from functools import partial
 from operator import attrgetter
 from pathlib import Path
 
+import cold_start
 import large_fleet
+import listing
 import many_sites
 import pausing
 import round_trips
@@ -132,6 +134,11 @@ FIGURES = [
         rate(OtherServer(P256, 50, program=pausing.traffic_server)),
     ),
     Figure("Extra seconds of nginx -t: 1,000 sites, kmsd at 50 ms", many_sites.extra_seconds),
+    Figure(
+        "Cold start, instructions: the system's CAs ÷ one CA", cold_start.instructions_with_system_cas, at_most(1.25)
+    ),
+    Figure(f"Module CPU to list {listing.KEYS:,} keys, ms: kmsd", listing.with_kmsd, is_compared=True),
+    Figure(f"Module CPU to list {listing.KEYS:,} keys, ms: OpenBao", listing.with_openbao, is_compared=True),
     Figure("KMS requests for each handshake", requests_per_handshake, at_most(0.2)),
     Figure("Memory for loading the module, MiB", module_mib, at_most(8)),
     Figure(f"Memory of kmsd during {SIGNATURES:,} signatures, MiB", kmsd_mib, at_most(70)),

@@ -1,6 +1,7 @@
 """Fills a KMS through its API: keys as programs make them, and audit records of work with them."""
 
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 from servers import HTTPS, Failure, Kmsd
@@ -10,14 +11,23 @@ THREADS = 4
 BATCH = 1_000
 
 
-def make_keys(kms: Kmsd, count: int) -> None:
-    """EC keys with a label, until there are so many."""
+def key(number: int) -> dict[str, object]:
+    return {
+        "name": f"key {number:06}",
+        "obj_type": "EC",
+        "elliptic_curve": "NistP256",
+        "custom_metadata": {"pkcs11-label": f"label {number}", "pkcs11-id": f"%{number % 256:02X}"},
+    }
+
+
+def make_keys(kms: Kmsd, count: int, request: Callable[[int], dict[str, object]] = key) -> None:
+    """Adds keys until there are so many. By default, they are EC keys with a label."""
     there = kms.app.json("GET", "/crypto/v1/keys?limit=1&with_metadata=true")["metadata"]["total_count"]
 
     def make(thread: int) -> None:
         connection = kms.connect(kms.app.headers["Authorization"])
         for begin in range(there + thread * BATCH, count, THREADS * BATCH):
-            bodies = [key(number) for number in range(begin, min(begin + BATCH, count))]
+            bodies = [request(number) for number in range(begin, min(begin + BATCH, count))]
             items = [
                 {"SingleItem": {"method": "POST", "operation": "/crypto/v1/keys", "body": body}} for body in bodies
             ]
@@ -29,15 +39,6 @@ def make_keys(kms: Kmsd, count: int) -> None:
 
     with ThreadPoolExecutor(THREADS) as pool:
         list(pool.map(make, range(THREADS)))
-
-
-def key(number: int) -> dict[str, object]:
-    return {
-        "name": f"key {number:06}",
-        "obj_type": "EC",
-        "elliptic_curve": "NistP256",
-        "custom_metadata": {"pkcs11-label": f"label {number}", "pkcs11-id": f"%{number % 256:02X}"},
-    }
 
 
 def make_exportable_keys(kms: Kmsd, count: int) -> None:

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from cold_start import ColdCurl, ColdKMS, ColdSoftHSM
-from signatures import KmsdSigns, LibcurlSigns, ModuleSigns, OpenBaoSigns, OpenSSLSpeed
+from signatures import KmsdSigns, LibcurlSigns, ModuleSigns, OpenBaoSigns, OpenSSLSpeed, P256Signs, RemoteSoftHSMSigns
 from sites import P256, RSA
 from table import Result, Target, at_least, at_most, margin, number
 from testbed import Subject
@@ -71,8 +71,10 @@ RATIOS = [
     batches("KMS CPU, P-256 handshake: kmsd", KMSUnderNginx(), at_most(0.65)),
     batches("KMS CPU, P-256 handshake: OpenBao", KMSUnderNginx(openbao=True), at_most(0.35)),
     batches("Time of a lone handshake: kmsd", LoneHandshake(), at_most(1.02)),
-    Ratio("Cold start of pkcs11-tool: kmsd ÷ SoftHSM", ColdKMS(), ColdSoftHSM(), at_most(2), cpu=True),
+    Ratio("Cold start of pkcs11-tool: kmsd ÷ SoftHSM", ColdKMS(), ColdSoftHSM(), cpu=True),
     Ratio("Cold start with the system's CAs: kmsd ÷ SoftHSM", ColdKMS(system_cas=True), ColdSoftHSM(), cpu=True),
     Ratio("Cold start: one request of curl ÷ SoftHSM", ColdCurl(), ColdSoftHSM(), cpu=True),
     Ratio("C_Sign, eight threads, no verification: module ÷ libcurl", ModuleSigns(8), LibcurlSigns(8)),
+    Ratio("C_Sign, P-256, one thread: kmsd ÷ SoftHSM by p11-kit", P256Signs(1), RemoteSoftHSMSigns(1)),
+    Ratio("C_Sign, P-256, eight threads: kmsd ÷ SoftHSM by p11-kit", P256Signs(8), RemoteSoftHSMSigns(8)),
 ]

@@ -9,9 +9,11 @@ from functools import cache
 from itertools import islice
 
 from backends import KmsdKms, OpenBaoKms
+from remote_token import behind_p11_kit
 from servers import Failure, Kmsd, OpenBao
-from sites import P256, RSA
+from sites import P256, RSA, with_private_key
 from testbed import Testbed
+from tokens import KEY, Token, softhsm_token
 from turns import LoadGenerator, Sample, Turn
 
 CONNECTIONS = 8
@@ -82,6 +84,11 @@ class OpenSSLSpeed:
         return Sample(sum(rates), 2e6 / sum(rates))
 
 
+def _token_signs(bed: Testbed, token: Token, label: str, threads: int) -> LoadGenerator:
+    command = [bed.build.programs / "sign", token.module, token.label, token.pin, label, threads]
+    return LoadGenerator(command, bed, environment=token.environment)
+
+
 @dataclass(frozen=True)
 class ModuleSigns:
     """C_Sign with an RSA-2048 key in kmsd. The module does not verify, because libcurl does not either."""
@@ -91,9 +98,30 @@ class ModuleSigns:
 
     def start(self, bed: Testbed) -> LoadGenerator:
         checked_key(bed, RSA)
-        token = bed.kmsd.token(verify_signatures="off")
-        command = [bed.build.programs / "sign", token.module, token.label, token.pin, RSA, self.threads]
-        return LoadGenerator(command, bed, environment=token.environment)
+        return _token_signs(bed, bed.kmsd.token(verify_signatures="off"), RSA, self.threads)
+
+
+@dataclass(frozen=True)
+class P256Signs:
+    """C_Sign with a key in kmsd, and the module's default settings."""
+
+    threads: int
+    seconds = 0.025
+
+    def start(self, bed: Testbed) -> LoadGenerator:
+        checked_key(bed, P256)
+        return _token_signs(bed, bed.kmsd.token(), P256, self.threads)
+
+
+@dataclass(frozen=True)
+class RemoteSoftHSMSigns:
+    threads: int
+    seconds = 0.025
+
+    def start(self, bed: Testbed) -> LoadGenerator:
+        directory = bed.new_directory()
+        local = softhsm_token(with_private_key(P256, "site", directory).key, directory)
+        return _token_signs(bed, behind_p11_kit(local, 0, bed, directory), KEY, self.threads)
 
 
 @dataclass(frozen=True)

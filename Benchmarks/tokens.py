@@ -23,9 +23,9 @@ class Token:
 
 
 def kms_token(module: Path, port: int, ca_file: Path, api_key: str, file: Path, **settings) -> Token:
-    """This project's module with the KMS at `port`; `settings` are lines of its configuration, written to `file`."""
+    """This project's module with the KMS at `port`; `settings` go into its configuration `file`, unless they are None."""
     values = {"api_endpoint": f"https://127.0.0.1:{port}", "ca_certs_file": str(ca_file)} | settings
-    file.write_text("".join(f"{key} = {json.dumps(value)}\n" for key, value in values.items()))
+    file.write_text("".join(f"{key} = {json.dumps(value)}\n" for key, value in values.items() if value is not None))
     file.chmod(0o600)
     return Token(module, "Fortanix Token", api_key, {"KMS_PKCS11_CONF": str(file)})
 

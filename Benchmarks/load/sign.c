@@ -4,8 +4,8 @@
  *
  *     sign MODULE TOKEN PIN KEY THREADS
  *
- * TOKEN and KEY are labels; KEY is an RSA key. Each thread has its own session, and calls C_SignInit and C_Sign
- * (CKM_RSA_PKCS over a SHA-256 DigestInfo) in a loop.
+ * TOKEN and KEY are labels. Each thread has its own session, and calls C_SignInit and C_Sign in a loop: CKM_RSA_PKCS
+ * over a SHA-256 DigestInfo, or CKM_ECDSA over the digest.
  */
 #include "fail.h"
 #include "token.h"
@@ -21,6 +21,7 @@ static const char *label;
 struct signer {
     CK_SESSION_HANDLE session;
     CK_OBJECT_HANDLE key;
+    CK_KEY_TYPE type;
     uint32_t number;
     CK_BYTE data[51];
 };
@@ -29,14 +30,16 @@ static size_t sign(void *state, uint64_t deadline)
 {
     (void)deadline;
     struct signer *signer = state;
-    CK_MECHANISM mechanism = {CKM_RSA_PKCS, NULL, 0};
+    CK_MECHANISM mechanism = {signer->type == CKK_RSA ? CKM_RSA_PKCS : CKM_ECDSA, NULL, 0};
+    size_t skipped = signer->type == CKK_RSA ? 0 : 19;
     CK_BYTE signature[512];
     CK_ULONG length = sizeof signature;
     signer->number++;
     memcpy(signer->data + 19, &signer->number, sizeof signer->number);
     token_check(token.functions->C_SignInit(signer->session, &mechanism, signer->key), "C_SignInit");
+    CK_BYTE *data = signer->data + skipped;
     token_check(
-        token.functions->C_Sign(signer->session, signer->data, sizeof signer->data, signature, &length), "C_Sign");
+        token.functions->C_Sign(signer->session, data, sizeof signer->data - skipped, signature, &length), "C_Sign");
     return 1;
 }
 
@@ -48,6 +51,8 @@ static void *begin(void)
     if (!signer) fail("out of memory");
     signer->session = token_session(&token);
     signer->key = token_key(&token, signer->session, label);
+    CK_ATTRIBUTE type = {CKA_KEY_TYPE, &signer->type, sizeof signer->type};
+    token_check(token.functions->C_GetAttributeValue(signer->session, signer->key, &type, 1), "C_GetAttributeValue");
     memcpy(signer->data, sha256, sizeof sha256);
     return signer;
 }

@@ -62,7 +62,9 @@ def test_partial_runs_print_their_rows_and_write_no_page(tmp_path):
     output.write_bytes(bench("--only=KMS requests", "--results", page).stdout)
     ((title, mean, *_),) = rows(output, "")
     assert title == "KMS requests for each handshake" and 0 < float(mean) < 1
-    output.write_bytes(bench("--only=C_Sign", "--minutes=0", "--baseline", ROOT / ".build", "--results", page).stdout)
+    output.write_bytes(
+        bench("--only=÷ libcurl", "--minutes=0", "--baseline", ROOT / ".build", "--results", page).stdout
+    )
     assert [row[0].rpartition("÷ ")[2] for row in rows(output, "")] == ["baseline, rate", "baseline, CPU"]
     assert not page.exists()
 
