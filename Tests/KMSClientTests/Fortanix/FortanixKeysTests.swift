@@ -73,7 +73,7 @@ struct FortanixKeysTests {
         let new = #"{"kid":"k2",\#(start)"www"},"links":{"replaced":"k1"}}"#
         let page = try list(
             kms { request, _ in
-                let hasBoth = isOnTheSamePage || request.path.contains("pkcs11_id=Cw%3D%3D")
+                let hasBoth = isOnTheSamePage || request.path.contains("custom_metadata.pkcs11-id=%250B")
                 return answer(200, hasBoth ? "[\(old),\(new)]" : "[\(old)]")
             })
         #expect(page.keys.first?.attributes == ["label": Array("own".utf8)])
