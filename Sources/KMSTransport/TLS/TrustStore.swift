@@ -55,7 +55,10 @@ final class TrustStore: @unchecked Sendable {
         ERR_set_mark()
         defer { ERR_pop_to_mark() }
         var first: Secret?
-        for (index, der) in try blocks(in: pem).enumerated() {
+        guard !pem.isEmpty, let blocks = CertificateBlocks.all(in: pem) else {
+            throw failure("the input is empty or too large")
+        }
+        for (index, der) in blocks.enumerated() {
             if let later, let der, first != nil {
                 later.append(der)
             } else if let certificate = der.flatMap(UnparsedCertificates.parse) {
@@ -69,34 +72,6 @@ final class TrustStore: @unchecked Sendable {
         return first
     }
 
-    /// The content of each certificate block, or nil for a damaged block.
-    private static func blocks(in pem: [UInt8]) throws(TransportError) -> [[UInt8]?] {
-        try pem.withBytes { bytes throws(TransportError) in
-            guard let length = Int32(exactly: bytes.count), let input = BIO_new_mem_buf(bytes.baseAddress, length)
-            else {
-                throw failure("the input is empty or too large")
-            }
-            defer { BIO_free_all(input) }
-            var blocks: [[UInt8]?] = []
-            while blocks.count < maximumCertificates {
-                var content: UnsafeMutablePointer<UInt8>?
-                var count = 0
-                ERR_set_mark()
-                // This label also selects ordinary certificates. Without the callback, an encrypted block would prompt.
-                let isRead =
-                    PEM_bytes_read_bio(&content, &count, nil, PEM_STRING_X509_TRUSTED, input, { _, _, _, _ in -1 }, nil)
-                    == 1
-                let error = ERR_peek_last_error()
-                ERR_pop_to_mark()
-                // The reason is in bits 0–22; this one is how the end of the input looks.
-                if !isRead, Int32(truncatingIfNeeded: error & 0x7F_FFFF) == PEM_R_NO_START_LINE { break }
-                blocks.append(isRead ? Array(UnsafeBufferPointer(start: content, count: count)) : nil)
-                if isRead { CRYPTO_free(content, nil, 0) }
-            }
-            return blocks
-        }
-    }
-
     private static func text(of certificate: OpaquePointer) -> Secret? {
         guard let output = BIO_new(BIO_s_mem()) else { return nil }
         defer { BIO_free_all(output) }
@@ -105,8 +80,6 @@ final class TrustStore: @unchecked Sendable {
         let count = BIO_ctrl(output, BIO_CTRL_INFO, 0, &start)
         return start.map { Secret(UnsafeRawBufferPointer(start: $0, count: count)) }
     }
-
-    private static var maximumCertificates: Int { 10_000 }
 
     private static func failure(_ reason: String) -> TransportError {
         TransportError(
