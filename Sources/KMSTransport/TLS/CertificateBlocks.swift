@@ -29,16 +29,23 @@ package enum CertificateBlocks {
         var base64: [UInt8] = []
         while let line = takeLine(from: &rest) {
             if line.first == UInt8(ascii: "-") {
-                guard line.elementsEqual("-----END CERTIFICATE-----".utf8), let der = Data(base64Encoded: Data(base64)),
-                    !der.isEmpty
-                else { return nil }
+                guard line.elementsEqual("-----END CERTIFICATE-----".utf8), let der = decode(base64) else { return nil }
                 text = rest
-                return Array(der)
+                return der
             }
             guard base64.count.isMultiple(of: 64), (1...64).contains(line.count) else { return nil }
             base64 += line
         }
         return nil
+    }
+
+    /// Foundation also accepts text after the padding, which OpenSSL refuses.
+    private static func decode(_ base64: [UInt8]) -> [UInt8]? {
+        guard let der = Data(base64Encoded: Data(base64)), !der.isEmpty else { return nil }
+        let groups = (der.count + 2) / 3
+        let padding = base64.suffix(3 * groups - der.count)
+        guard base64.count == 4 * groups, padding.allSatisfy({ $0 == UInt8(ascii: "=") }) else { return nil }
+        return Array(der)
     }
 
     private static func takeLine(from text: inout UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
