@@ -71,9 +71,13 @@ package final class AdminClient {
         authorization = Secret(joining: [Secret("Basic "), basic])
         let answer = try send(
             .post, "/sys/v1/session/auth", body: proof, doing: "authenticating", as: AuthResponse.self)
+        useSession(answer)
+        return answer
+    }
+
+    private func useSession(_ answer: AuthResponse) {
         authorization = Secret("Bearer " + answer.accessToken)
         loginReport = answer.credentialValidUntil.map(LoginReport.init(replacedAPIKeyUntil:))
-        return answer
     }
 
     package func beginEnrollment(basic: Secret, proof: SecondFactorProof?) throws -> TOTPEnrollment {
@@ -144,7 +148,12 @@ package final class AdminClient {
         _ method: HTTPRequest.Method, _ path: String, body: (some Encodable)? = String?.none, doing: String,
         as type: Answer.Type
     ) throws -> Answer {
-        let response = try perform(method, path, body: body.map { try encode($0) }, doing: doing)
+        try decode(type, from: perform(method, path, body: body.map { try encode($0) }, doing: doing), doing: doing)
+    }
+
+    private func decode<Answer: Decodable>(_ type: Answer.Type, from response: HTTPResponse, doing: String) throws
+        -> Answer
+    {
         do {
             return try JSONDecoder().decode(type, from: Data(response.body))
         } catch {
@@ -174,9 +183,35 @@ package final class AdminClient {
         _ method: HTTPRequest.Method, _ path: String, body: [UInt8]?, doing: String
     ) throws -> HTTPResponse {
         // The body of a login is a code, which works only once.
-        let request = HTTPRequest(
+        var request = HTTPRequest(
             method, path, authorization: authorization, body: body,
             isRepeatable: method == .get || (path.hasSuffix("/auth") && body == nil))
+        var response = try exchange(request, doing: doing)
+        // kmsd forgets its sessions when it restarts, and every KMS ends idle ones. It has not run the request.
+        if response.status == 401, !path.hasPrefix("/sys/v1/session/"), case .app(let key) = target.credential,
+            case .app = identity
+        {
+            try renewSession(key, at: response.node)
+            request.authorization = authorization.map(Authorization.init)
+            request.node = response.node
+            response = try exchange(request, doing: doing)
+        }
+        guard response.isSuccess else { throw failure(response, to: request, doing: doing) }
+        return response
+    }
+
+    /// Another node may be a copy of kmsd, whose session this node would not know.
+    private func renewSession(_ key: Secret, at node: Int) throws {
+        let doing = "authenticating"
+        let basic = Secret(joining: [Secret("Basic "), key])
+        var request = HTTPRequest(.post, "/sys/v1/session/auth", authorization: basic, body: nil, isRepeatable: true)
+        request.node = node
+        let response = try exchange(request, doing: doing)
+        guard response.isSuccess else { throw failure(response, to: request, doing: doing) }
+        useSession(try decode(AuthResponse.self, from: response, doing: doing))
+    }
+
+    private func exchange(_ request: HTTPRequest, doing: String) throws -> HTTPResponse {
         let response: HTTPResponse
         do {
             response = try Progress.during("\(doing) at \(node)", isShown: showsProgress) {
@@ -190,7 +225,6 @@ package final class AdminClient {
             Output.noteOnce(
                 "using \(node) instead of \(primary); changes on a copy of kmsd are not replicated to the original")
         }
-        guard (200..<300).contains(response.status) else { throw failure(response, to: request, doing: doing) }
         return response
     }
 

@@ -1,21 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-import KMSSupport
 
-/// One login for many steps.
+/// One connection for many steps, which is opened by the first of them.
 package final class SharedSession {
     private let connect: Connect
-    private var current: (kms: any KeyManager, expiry: Deadline)?
+    private var kms: (any KeyManager)?
 
     package init(_ connect: @escaping Connect) { self.connect = connect }
 
-    deinit { current?.kms.close() }
+    deinit { kms?.close() }
 
-    /// Logs in again after a long pause, such as a prompt or a DNS challenge, because idle sessions expire.
     package func get() throws -> any KeyManager {
-        if current?.expiry.isOver == true { current.take()?.kms.close() }
-        let kms = try current?.kms ?? connect()
-        kms.isShared = true
-        current = (kms, Deadline(milliseconds: 120_000))
-        return kms
+        if let kms { return kms }
+        let new = try connect()
+        new.isShared = true
+        kms = new
+        return new
     }
 }

@@ -45,9 +45,12 @@ struct AuditFollower {
                 if trouble != nil { Output.note("following again") }
                 trouble = nil
             } catch let failure as CommandFailure where failure.code.mayPass {
+                // An app has logged in again by itself, so its API key is no longer accepted.
+                if case .app = client.identity, failure.code == .unauthenticated { throw failure }
                 if trouble != failure.code { Output.note("\(failure.message); trying again") }
                 trouble = failure.code
-                if failure.code == .unauthenticated { client = try renewed(client) }
+                // Only `kmsctl login` can give a user a new session.
+                if failure.code == .unauthenticated { client = (try? AdminClient.connect(options)) ?? client }
             }
         }
     }
@@ -67,18 +70,6 @@ struct AuditFollower {
             Output.print(view.line)
         }
         try Output.check()
-    }
-
-    /// Sessions end with the KMS. An app opens a new one; of a user, the session file tells when there is one.
-    ///
-    /// - Throws: when an app's API key is not accepted any more.
-    private func renewed(_ client: AdminClient) throws -> AdminClient {
-        do {
-            return try AdminClient.connect(options)
-        } catch let failure as CommandFailure {
-            if case .app = client.identity, failure.code == .unauthenticated { throw failure }
-            return client
-        }
     }
 }
 
