@@ -19,7 +19,7 @@ package struct LastBackup: Codable, Sendable {
     /// What `KMSRules` says about the keys of a user.
     package var allFindings: [Finding]?
 
-    /// True if no backup was tested with a copy of the master key since that key's rotation, and else nil.
+    /// True if no backup was tested with a copy of the master key that kmsd has now, and else nil.
     package var hasUntestedMasterKey: Bool?
     /// Whether the KMS is a cluster.
     package var isSnapshot: Bool = false
@@ -28,6 +28,15 @@ package struct LastBackup: Codable, Sendable {
     package var instruction: String {
         if isSnapshot { return "`systemctl start kms-snapshot` on the machine that takes the snapshots" }
         return "`systemctl start kmsd-backup` on kmsd's machine"
+    }
+
+    package static var untestedMasterKey: String {
+        "no backup has been tested with your copy of the current master key"
+    }
+
+    /// How to prove that a backup can be restored.
+    package var testInstruction: String {
+        "Copy the master key off kmsd's machine. Run \(instruction), and then `kmsd test-backup --master-key-file COPY`."
     }
 
     private enum CodingKeys: String, CodingKey {

@@ -28,6 +28,8 @@ package struct Backup: Sendable {
         package var auditRecords: Int
         /// The folder with archives of the audit log, if there are any: they are not in the backup.
         package var archives: String?
+        /// The new name of the file's earlier content, if that may have keys which this KMS lacks.
+        package var keptAside: String?
     }
 
     /// What a backup says about itself.
@@ -62,15 +64,28 @@ package struct Backup: Sendable {
         _ = FileOwner(of: Path.parent(of: place))?.take(new.descriptor)
         let temporary = new.temporaryPath
         defer { for suffix in ["-journal", "-wal", "-shm"] { unlink(temporary + suffix) } }
-        let result: Result
+        var result: Result
         do {
             result = try fill(temporary, onPrune)
+            if overwrites { result.keptAside = try keepAside(place, for: temporary) }
         } catch let error as DatabaseError {
             throw StartError(cannotWrite: "the backup \(file)", error, at: temporary)
         }
         guard new.commit(overwrites: overwrites) else { throw errno == EEXIST ? exists : failure(errno) }
         try FileCheck.sync(Path.parent(of: place))
         return result
+    }
+
+    /// Renames a backup of another KMS, or of a time that a restore has discarded. Returns its new name.
+    private func keepAside(_ place: String, for new: String) throws -> String? {
+        guard let old = BackupLineage.Origin(of: place),
+            try !KMSDatabase.openForReading(new).read(BackupLineage.init).includes(old)
+        else { return nil }
+        let name = "\(place).kept-\(Timestamp(seconds: old.time))"
+        let names = [name] + (2...100).map { "\(name)-\($0)" }
+        guard let free = names.first(where: { !Path.isTaken($0) }) else { throw exists }
+        guard rename(place, free) == 0 else { throw failure(errno) }
+        return free
     }
 
     private var exists: StartError {
@@ -158,7 +173,8 @@ package struct Backup: Sendable {
         guard space.shortfall(for: bytes) > 0 else { return }
         // With a damaged database, every old backup may be needed.
         try source.read(checkIntegrity)
-        try NightlyBackups(space: space).prune(toFit: bytes, onDelete: onPrune)
+        try NightlyBackups(space: space, lineage: source.read(BackupLineage.init)).prune(
+            toFit: bytes, onDelete: onPrune)
     }
 
     /// Copies one state of the database. Writers are neither in it nor held up by it.

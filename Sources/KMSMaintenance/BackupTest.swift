@@ -40,7 +40,9 @@ package struct BackupTest {
         restoration.retentionProblem = retentionProblem
         let restored = try restoration.run(progress: progress, tell: tell)
         let standing = try standing(of: restored.masterKey)
-        if standing == .current { try UntestedMasterKey(in: live).clear() }
+        if standing == .current {
+            try TestedMasterKey(in: live).record(id: restored.masterKey.id(in: ProcessContext.get()))
+        }
         return (restored, standing)
     }
 

@@ -94,6 +94,8 @@ package struct MasterKeyRotation {
                 .usage)
         }
         guard let text = try new().text(of: store.masterKey.key, in: try ProcessContext.get()) else { return file }
+        // The saved copy needs the old passphrase, which is soon forgotten.
+        try TestedMasterKey(in: directory).forget()
         let replacement = try KeyReplacement(of: store.masterKey.key, in: directory)
         do {
             try replacement.begin(text, for: file, in: directory, store.pool)
@@ -110,7 +112,6 @@ package struct MasterKeyRotation {
     private func writeSuccessor() throws { try replacement.begin(newText, for: file, in: directory, store.pool) }
 
     private func reseal() throws {
-        try UntestedMasterKey(in: directory).set()
         let old = store.keys.engine
         let new = try CryptoEngine(masterKey: newKey, in: old.context)
         try store.pool.write { db in

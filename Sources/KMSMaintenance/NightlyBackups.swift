@@ -7,25 +7,26 @@ internal import KMSStore
 struct NightlyBackups {
     private struct File {
         let path: String
-        let time: Int
+        let time: Int64
         /// The bytes that deleting it frees.
         let bytes: Int
     }
 
     let space: BackupSpace
+    let lineage: BackupLineage
 
     private static func paths(in folder: String) -> [String] {
         ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"].map { "\(folder)/kmsd-\($0)" }
     }
 
-    /// The file that kmsd-backup.service wrote last, even if it is damaged.
+    /// The file that kmsd-backup.service wrote last, even if it is damaged. A copy has lost its modification time.
     static func newestPackaged() throws(StartError) -> String {
         let folder = "/var/lib/kmsd-backup"
-        var files: [(time: Int, path: String)] = []
+        var files: [(time: Int64, path: String)] = []
         for path in paths(in: folder) {
             var status = stat()
             if stat(path, &status) == 0 {
-                files.append((status.st_mtim.tv_sec, path))
+                files.append((BackupLineage.Origin(of: path)?.time ?? Int64(status.st_mtim.tv_sec), path))
             } else if errno != ENOENT {
                 throw StartError(cannot: "read \(path)", errno)
             }
@@ -49,7 +50,7 @@ struct NightlyBackups {
         }
     }
 
-    /// The backups that are older than the newest intact one, the oldest first.
+    /// This KMS's backups that are older than the newest intact one, the oldest first.
     private func expendable() -> ArraySlice<File> {
         let files = Self.paths(in: space.folder).compactMap(backup).sorted { $0.time < $1.time }
         let newest = files.lastIndex { file in
@@ -61,10 +62,10 @@ struct NightlyBackups {
     private func backup(at path: String) -> File? {
         var status = stat()
         guard lstat(path, &status) == 0, status.st_mode & S_IFMT == S_IFREG,
-            test(path, { db in try SettingStore.value(.backup, in: db) != nil })
+            let origin = BackupLineage.Origin(of: path), lineage.includes(origin)
         else { return nil }
         let bytes = status.st_nlink == 1 ? Int(status.st_blocks) * 512 : 0
-        return File(path: path, time: status.st_mtim.tv_sec, bytes: bytes)
+        return File(path: path, time: origin.time, bytes: bytes)
     }
 
     private func test(_ path: String, _ condition: (Database) throws -> Bool) -> Bool {

@@ -138,6 +138,8 @@ package struct Restoration: Sendable {
             try temporary.makeJournal(try SettingStore.value(.journal, in: db) ?? [])
             try SettingStore.remove(.journal, in: db)
             try RetentionFile(in: temporary).restore(from: db, isWanted: keepsRetentionFile)
+            try FleetStore.markReportsAsRestored(in: db)
+            try BackupLineage.recordRestore(ofBackupAt: Timestamp(utc: manifest.time), in: db)
             let postponed = try restartWaitingPeriods(in: db)
             try store.keys.chain.append(
                 [AuditEvent(system: "Restored from a backup of \(manifest.time)")] + postponed, in: db)

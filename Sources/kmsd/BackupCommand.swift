@@ -31,6 +31,9 @@ struct BackupCommand: ParsableCommand {
         let result = try backup.run { Output.line("deleted:        \($0), to free up space") }
         Output.line("backup:         \(file) (\(result.size) bytes)")
         Output.line("holds:          \(result.objects) objects, \(result.auditRecords) audit records")
+        if let kept = result.keptAside {
+            Output.line("kept:           \(kept), the file's earlier content; it may have keys that this KMS lacks")
+        }
         if let problem = Settings.retentionProblem(in: backup.directory) {
             Output.line("warning:        kmsd will not start, and a restore needs --ignore-retention (\(problem))")
         }

@@ -15,5 +15,6 @@ struct ResetTOTP: ParsableCommand {
         let result = try options.reset().removeTOTP()
         Output.line("user:           \(result.email)")
         Output.line("second factor:  \(result.hadTOTP ? "removed" : "none was set up")")
+        Output.noteThatRestoreUndoesThis()
     }
 }

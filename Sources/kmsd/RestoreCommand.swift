@@ -48,6 +48,7 @@ struct RestoreCommand: ParsableCommand {
                 "warning:        an earlier release wrote this backup, so edited permissions cannot be detected")
         }
         Output.line("valid again:    any key or credential that was revoked after the backup; revoke it again")
+        Output.line("save again:     the master key, if you rotated it after the backup: kmsd has the old one again")
         for deletion in result.deletions {
             Output.line("postponed:      the deletion of \(deletion.name.quoted), to \(deletion.date.rfc3339)")
         }
@@ -58,6 +59,7 @@ struct RestoreCommand: ParsableCommand {
         Output.line("next:           systemctl enable --now kmsd kmsd-backup.timer")
         Output.line("                if the renewer was lost too: kmsctl login, and kmsctl renewer setup --replace")
         Output.line("                on each web server: kmsctl nginx sync, and kmsctl status")
+        Output.line("                finally: systemctl start kmsd-backup, and kmsd test-backup with your copy")
         Output.line(result.verification.summary)
     }
 }

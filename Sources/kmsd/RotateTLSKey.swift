@@ -18,5 +18,6 @@ struct RotateTLSKey: ParsableCommand {
         let hash = try TLSKeyRotation.run(in: data.directory, masterKey: masterKey.source())
         Output.line("new public key: sha256//\(hash)")
         Output.line("next step:      update the clients that pin the old key, then start kmsd")
+        Output.noteThatRestoreUndoesThis()
     }
 }

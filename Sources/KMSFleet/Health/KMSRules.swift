@@ -10,7 +10,7 @@ package enum KMSRules {
 
     package static func findings(_ state: LastBackup, keys: [Key], at now: Int64) -> [Finding] {
         guard state.isStandby == true else {
-            return nextStart(state) + masterKey(state) + backup(state, keys: keys, at: now)
+            return nextStart(state) + provenBackup(state, keys: keys, at: now)
         }
         return nextStart(state) + [
             Finding(
@@ -46,15 +46,11 @@ package enum KMSRules {
         return found
     }
 
-    private static func masterKey(_ state: LastBackup) -> [Finding] {
-        guard state.hasUntestedMasterKey == true else { return [] }
-        return [
-            Finding(
-                .masterKeyUntested,
-                "the master key was rotated, and no backup was tested with your copy of the new key",
-                remedy: "Copy the new master key off kmsd's machine. Run \(state.instruction), and then"
-                    + " `kmsd test-backup --master-key-file COPY`.")
-        ]
+    private static func provenBackup(_ state: LastBackup, keys: [Key], at now: Int64) -> [Finding] {
+        let found = backup(state, keys: keys, at: now)
+        guard state.hasUntestedMasterKey == true else { return found }
+        let untested = Finding(.masterKeyUntested, LastBackup.untestedMasterKey, remedy: state.testInstruction)
+        return [untested] + found.filter { $0.level != .ok }
     }
 
     private static func backup(_ state: LastBackup, keys: [Key], at now: Int64) -> [Finding] {

@@ -28,7 +28,7 @@ package struct SealedPlace: Sendable {
             case .transientKey: .transientKey
             // A new check is written with each master key.
             case .masterKeyCheck, .masterKeyID, .keyReplacement, .auditLimits, .hosts, .allowedExports, .retentionFile,
-                .cleanShutdown, .writeProbe, .backup, .backupKeyID, .journal, nil:
+                .cleanShutdown, .writeProbe, .backup, .backupKeyID, .restores, .journal, nil:
                 nil
             }
         }

@@ -46,6 +46,11 @@ package final class KeyFileDeletion: SiteChange {
     private var caveats: [String] = []
     /// The keys that are still those of the files, and that no renewer will replace.
     private var unreplacedKeys: [String] = []
+    private var hasUntestedBackup: Bool = false
+
+    package var question: String {
+        hasUntestedBackup ? "These keys may have no backup that you can restore. Continue?" : "Continue?"
+    }
 
     /// - Parameter session: opens the session of a slot.
     package init(
@@ -118,6 +123,12 @@ package final class KeyFileDeletion: SiteChange {
         let backup = try session.get().lastBackup()
         let caveat = "kmsctl knows of no backup of the KMS. Without one, the KMS has the only copy of these keys."
         if backup?.startedAt == nil, !caveats.contains(caveat) { caveats.append(caveat) }
+        if let backup, backup.hasUntestedMasterKey == true, !hasUntestedBackup {
+            hasUntestedBackup = true
+            caveats.append(
+                "Warning: \(LastBackup.untestedMasterKey). Without that key, no backup restores these keys. \(backup.testInstruction)"
+            )
+        }
         return (session, backup)
     }
 

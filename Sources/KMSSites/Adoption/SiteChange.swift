@@ -9,10 +9,13 @@ package protocol SiteChange {
     func apply() throws
     /// What makes the command fail after it has shown the result.
     var failure: CommandFailure? { get }
+    /// What the operator is asked before `apply`.
+    var question: String { get }
 }
 
 extension SiteChange {
     package var failure: CommandFailure? { nil }
+    package var question: String { "Continue?" }
 }
 
 package struct SiteReport: Encodable {

@@ -63,7 +63,10 @@ package struct DataDirectory: Sendable {
     package func checkModes(canBeNew: Bool = false) throws(StartError) {
         try checkName()
         let name = "--data must be a directory created by kmsd init"
-        let make = canBeNew ? "create it with: kmsd init --data \(path)" : name
+        let make =
+            canBeNew
+            ? "if it was lost, get it back with kmsd restore; for a new KMS, create it with: kmsd init --data \(path)"
+            : name
         // A directory of something else needs no other mode.
         let markers = DirectoryClaim.Command.allCases.map { $0.marker(in: self) }
         let isForeign = (markers + [masterKeyFile, databaseFile]).allSatisfy { (file: String) in

@@ -140,6 +140,16 @@ package enum FleetStore {
             .execute(arguments: [recordPrefix + String(id), value])
     }
 
+    /// Marks each report in a backup's database. The sender's next report replaces the mark.
+    package static func markReportsAsRestored(in db: Database) throws {
+        let text = "CAST(value AS TEXT)"
+        try db.execute(
+            sql: """
+                UPDATE setting SET value = CAST(json_set(\(text), '$.report.header.predates_restore', json('true')) AS BLOB)
+                WHERE name GLOB ? AND CASE WHEN json_valid(\(text)) THEN json_type(\(text), '$.report.header') = 'object' END
+                """, arguments: [recordPrefix + "*"])
+    }
+
     package static func removeRecord(_ id: Int, in db: Database) throws {
         try db.cachedStatement(sql: "DELETE FROM setting WHERE name = ?").execute(arguments: [recordPrefix + String(id)]
         )

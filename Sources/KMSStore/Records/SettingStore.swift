@@ -18,6 +18,8 @@ package enum SettingStore {
         case transientKey = "transient-key"
         /// Identifies the key that authenticates backups (`BackupKey`).
         case backupKeyID = "backup-key-id"
+        /// The times that restores have discarded (`BackupLineage`).
+        case restores = "restores"
         /// In backups only: when and by which kmsd it was made.
         case backup = "backup"
         /// In backups only: the audit log's journal (`AuditJournal`).

@@ -82,7 +82,7 @@ struct SiteChangeOptions: ParsableArguments {
         if !yes {
             let confirmation = Confirmation(verb: "change")
             try confirmation.requireTerminal()
-            try confirmation.ask("Continue?")
+            try confirmation.ask(change.question)
         }
         try change.apply()
         return change.report.omitting(preview)

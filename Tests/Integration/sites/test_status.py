@@ -52,6 +52,9 @@ def test_a_bought_certificate_and_its_backup(web):
     assert output_of(status(web, "--quiet")) == ""
     assert back_up(web, web.folder / "missing/backup") == "failure"
     assert "the last backup has failed" in output_of(status(web, "--quiet"))
+    assert back_up(web, web.folder / "backup") == "warning"
+    copy = shutil.copy(web.kms.data / "master.key", web.folder)
+    run(web.binaries.kmsd, "test-backup", "--data", web.kms.data, "--master-key-file", copy, web.folder / "backup")
     wait_until(lambda: back_up(web, web.folder / "backup") == "ok", "a backup that began after the key's second")
     assert run(web.binaries.kmsd, "backup", "--data", web.kms.data, web.folder / "backup", check=False).returncode
     assert len(output_of(status(web)).splitlines()) == 6

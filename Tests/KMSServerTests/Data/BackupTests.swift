@@ -33,10 +33,25 @@ struct BackupTests {
                 of: (file ?? backup).path, to: target, masterKey: key ?? .init(file: kms.directory.masterKeyFile))
         }
 
+        /// With a new copy of the current master key.
+        func testBackup() throws {
+            let copy = try folder["copy"].write(#require(kms.directory.files["master.key"].content))
+            defer { copy.remove() }
+            _ = try BackupTest(of: backup.path, live: kms.directory, masterKey: MasterKeySource(file: copy.path))
+                .run(in: folder.path, retentionProblem: { _ in nil }, progress: { _ in }, tell: { _ in })
+        }
+
         func status() async throws -> String { try await kms.ask(.get, "/sys/v1/backup", as: app.authorization).text }
     }
 
+    private static let anotherAccount = "INSERT INTO account (acct_id, name, created_at) VALUES ('other', 'other', 0)"
     private static let secret = "the value of a key, 32 bytes...."
+
+    /// A backup's time has only seconds.
+    private static func nextSecond() async throws {
+        let start = Timestamp.now.seconds
+        while Timestamp.now.seconds == start { try await Task.sleep(for: .milliseconds(50)) }
+    }
 
     private static func run(_ body: @escaping @Sendable (Stage) async throws -> Void) async throws {
         try await TestKMS.run { kms in
@@ -181,6 +196,8 @@ struct BackupTests {
             let good = try await stage.status()
             #expect(good.contains("started_at") && !good.contains("failed") && !good.contains("lost_files"))
             let admin = try await kms.administrator()
+            #expect(try await !kms.ask(.get, "/sys/v1/backup", as: admin).text.contains("has every key"))
+            try stage.testBackup()
             try await kms.ask(.get, "/sys/v1/backup", as: admin).expect(200, "has every key")
             let previous = stage.backup.content
             try kms.directory.files["backup.mac"].write([UInt8](repeating: 0, count: 32))
@@ -199,7 +216,7 @@ struct BackupTests {
         }
     }
 
-    @Test("after a rotation, only a test with a copy of the new master key ends the warning")
+    @Test("in a new KMS and after a rotation, only a test with a copy of the master key ends the warning")
     func testBackup() async throws {
         try await Self.run { stage in
             let live = stage.kms.directory
@@ -208,6 +225,9 @@ struct BackupTests {
                     .run(in: stage.folder.path, retentionProblem: { _ in nil }, progress: { _ in }, tell: { _ in })
                     .masterKey
             }
+            #expect(try await stage.status().contains("untested_master_key"))
+            try stage.testBackup()
+            #expect(try await !stage.status().contains("untested_master_key"))
             try await stage.kms.core.audit.settle()
             let old = try #require(try MasterKeyRotation(live, from: MasterKeySource()) { _ in .file }.run().oldKeyFile)
             #expect(try test(with: TestFile(old)) == .other)
@@ -217,6 +237,45 @@ struct BackupTests {
             #expect(try test(with: stage.folder["copy"].write(#require(live.files["master.key"].content))) == .current)
             #expect(try await !stage.status().contains("untested_master_key"))
             #expect(stage.folder.names == ["backup", "copy"])
+        }
+    }
+
+    @Test("a restored KMS has no tested master key, and its reports are marked")
+    func restoredState() async throws {
+        try await Self.run { stage in
+            let report = #"{"report":{"header":{"host":"web1"}}}"#
+            try await stage.kms.execute("INSERT INTO setting VALUES ('fleet:1', CAST('\(report)' AS BLOB))")
+            try stage.backUp(to: stage.backup)
+            try stage.testBackup()
+            _ = try stage.restoration().run { _ in }
+            try await DatabaseQueue(path: stage.target.files["kmsd.sqlite"].path).read { db throws in
+                #expect(try !TestedMasterKey(in: stage.target).isCurrent(in: db))
+                let sql = "SELECT CAST(value AS TEXT) FROM setting WHERE name = 'fleet:1'"
+                #expect(try String.fetchOne(db, sql: sql)?.contains(#""predates_restore":true"#) == true)
+            }
+        }
+    }
+
+    @Test(
+        "a backup keeps the file of another KMS, or of a time that a restore has discarded", arguments: [true, false])
+    func keepingAside(isRestored: Bool) async throws {
+        try await Self.run { stage in
+            let nightly = stage.folder["kmsd-Mon"]
+            if isRestored {
+                try await Self.nextSecond()
+                try stage.backUp(to: nightly)
+                _ = try stage.restoration().run { _ in }
+                try await Self.nextSecond()
+            } else {
+                try await DatabaseQueue(path: nightly.write(#require(stage.backup.content).dropLast(48)).path)
+                    .write { try $0.execute(sql: Self.anotherAccount) }
+            }
+            let better = nightly.content
+            var backup = Backup(of: isRestored ? stage.target : stage.kms.directory, to: nightly.path)
+            backup.overwrites = true
+            let kept = try #require(try backup.run().keptAside)
+            #expect(TestFile(kept).content == better && nightly.content != better)
+            #expect(try backup.run().keptAside == nil)
         }
     }
 
@@ -247,18 +306,30 @@ struct BackupTests {
                 """
             let folder = stage.folder
             let intact = try #require(stage.backup.content)
-            try await DatabaseQueue(path: folder["kmsd-Thu"].write(intact.dropLast(48)).path)
-                .write { try $0.execute(sql: damage) }
+            func write(_ file: TestFile, age: Int, changes: String = "") throws {
+                let time = "'\(2020 - 4 * age)' || substr(json_extract(CAST(value AS TEXT), '$.time'), 5)"
+                let manifest = "CAST(json_set(CAST(value AS TEXT), '$.time', \(time)) AS BLOB)"
+                try DatabaseQueue(path: file.write(intact.dropLast(48)).path)
+                    .write {
+                        try $0.execute(sql: "UPDATE setting SET value = \(manifest) WHERE name = 'backup';" + changes)
+                    }
+            }
+            try write(folder["kmsd-Thu"], age: 0, changes: damage)
+            try write(stage.backup, age: 4)
+            try write(
+                folder["kmsd-Sat"], age: 5,
+                changes: Self.anotherAccount)
             try folder["kmsd-Fri"].write(Data(repeating: 65, count: 10_000))
             #expect(link(stage.backup.path, folder["kmsd-Sun"].path) == 0)
             let disk = TestDisk(folders: [folder, stage.kms.directory.files])
             /// `spare` is the space beyond the headroom, in halves of a backup.
             func deleted(spare: Int, prunes: Bool = true) throws -> [String] {
-                let oldestFirst = ["Old", "Fri", "Sun", "Wed", "Mon", "Tue", "Thu"]
-                for (time, day) in oldestFirst.enumerated() {
+                let oldestFirst = ["Old", "Fri", "Sat", "Sun", "Wed", "Mon", "Tue", "Thu"]
+                for (age, day) in oldestFirst.reversed().enumerated() {
                     let file = folder["kmsd-" + day]
-                    if file.mode == nil { try file.write(intact) }
-                    utimes(file.path, [timeval](repeating: timeval(tv_sec: time + 1, tv_usec: 0), count: 2))
+                    if file.mode == nil { try write(file, age: age) }
+                    // A copy of the folder has other modification times.
+                    utimes(file.path, [timeval](repeating: timeval(tv_sec: age + 1, tv_usec: 0), count: 2))
                 }
                 disk.set(free: 24_000_000 + spare * intact.count / 2)
                 var backup = Backup(of: stage.kms.directory, to: folder["new"].path)

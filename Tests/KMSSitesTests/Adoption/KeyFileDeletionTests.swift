@@ -39,6 +39,18 @@ struct KeyFileDeletionTests {
         #expect(admin.files == expected)
     }
 
+    @Test func anUntestedBackupIsInThePlanAndThePrompt() throws {
+        try admin.adopt()
+        admin.group.backup = Self.backup(afterKeys: 1)
+        #expect(try deletion().question == "Continue?")
+        admin.group.backup?.hasUntestedMasterKey = true
+        let planned = try deletion()
+        admin.expect(admin.text(of: planned), has: "kmsd test-backup")
+        #expect(planned.question.contains("no backup that you can restore"))
+        try admin.run(planned)
+        #expect(!admin.exists("a.key"))
+    }
+
     static let obstacles: [Case] = [
         Case("/etc/mail.conf appears to use it. If that is no use, add --allow-used") {
             try $0.write("key = " + $0.path("a.key"), to: "/etc/mail.conf")

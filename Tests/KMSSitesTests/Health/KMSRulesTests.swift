@@ -34,6 +34,12 @@ struct KMSRulesTests {
         KMSRules.findings(facts.state, keys: [("www", facts.keyCreation)], at: Self.now)
     }
 
+    @Test func anUntestedBackupIsNeverOK() {
+        var state = Self.state()
+        state.hasUntestedMasterKey = true
+        #expect(findings((state, Self.backupStart - 1)).map(\.kind) == [.masterKeyUntested])
+    }
+
     @Test func eachBadFactYieldsItsFinding() throws {
         let healthy: Facts = (Self.state(), Self.backupStart - 1)
         #expect(findings(healthy).map(\.level) == [.ok])

@@ -24,7 +24,8 @@ struct SystemController {
             let isKnown: Bool = start.seconds > 0 && start <= .now
             var backup = LastBackup(
                 startedAt: isKnown ? start : nil, hasFailed: status.hasFailed, lostFiles: startFiles.lost)
-            if UntestedMasterKey(in: core.directory).isSet { backup.hasUntestedMasterKey = true }
+            let isTested = try await core.pool.read { db in try TestedMasterKey(in: core.directory).isCurrent(in: db) }
+            if !isTested { backup.hasUntestedMasterKey = true }
             let rehearseStart = core.startRehearsal.withLock { $0 }
             switch try await rehearseStart() {
             case .passes: break

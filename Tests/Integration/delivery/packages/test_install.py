@@ -145,7 +145,7 @@ def test_openssl_finds_engine_and_provider(server, name):
 
 def test_who_has_no_data_is_told_what_to_do(server):
     server.shell("systemctl stop kmsd; mv /var/lib/kmsd/data /var/lib/kmsd/away; systemctl start --no-block kmsd")
-    remedy = "create it with: kmsd init --data /var/lib/kmsd/data"
+    remedy = "kmsd restore; for a new KMS, create it with: kmsd init --data /var/lib/kmsd/data"
     wait_until(lambda: remedy in server.shell("journalctl --identifier kmsd"), "the remedy")
     wait_until(lambda: remedy in server.machine.property("kmsd", "StatusText"), "the remedy in the status")
     refused = server.shell("! runuser -u nobody -- kmsd init --data /var/lib/kmsd/data")

@@ -39,7 +39,8 @@ def warns(kms) -> bool:
     return "kmsd test-backup" in output_of(kms.run_kmsctl("status"))
 
 
-def test_status_warns_after_a_rotation_until_the_new_copy_has_passed(kms):
+def test_status_warns_until_the_current_copy_has_passed(kms):
+    assert warns(kms)
     assert "is the current master key" in prove(kms, "old", "old.key") and not warns(kms)
     kms.stop()
     kmsd(kms, "rotate-master-key")
@@ -51,6 +52,13 @@ def test_status_warns_after_a_rotation_until_the_new_copy_has_passed(kms):
     assert "not compared" in prove(kms, "new", "new.key", "--data=elsewhere")
     assert warns(kms)
     assert "is the current master key" in prove(kms, "new", "new.key") and not warns(kms)
+
+    kms.stop()
+    shutil.rmtree(kms.data)
+    assert "the master key, if you rotated it" in kmsd(kms, "restore", "--master-key-file=old.key", "old")
+    kms.start()
+    assert warns(kms)
+    assert "restores no new backup" in prove(kms, "new", "new.key") and warns(kms)
 
 
 def test_wrong_files(kms, tmp_path):
