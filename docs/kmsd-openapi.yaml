@@ -82,7 +82,7 @@ paths:
                   failed: { type: boolean, description: Present if the latest attempt has failed }
                   invalid_settings: { type: boolean, description: kmsd's next start would refuse its settings or TLS files }
                   lost_names: { type: array, items: { type: string }, description: The names that kmsd's TLS certificate would lose at the next start }
-                  untested_master_key: { type: boolean, description: No backup has been tested since the master key was rotated }
+                  untested_master_key: { type: boolean, description: No backup has been tested with a copy of the current master key }
                   standby: { type: boolean, description: The app has reached a standby }
                   lost_files: { type: array, items: { type: string }, description: The files that kmsd needs for its next start and has lost }
                   findings:
@@ -2849,6 +2849,7 @@ components:
               behind: { type: array, items: { type: string }, description: Up to five servers that are not current }
               problem: { type: string }
               proven_at: { type: integer, description: When each name last passed a challenge in one order }
+              compromised_at: { type: integer, description: When one of its keys was last declared stolen }
               is_unproven: { type: boolean, description: The renewer has not tested the renewal yet }
               troubles: { type: array, items: { type: string }, description: IDs from `site_troubles` }
               problem_kinds:
@@ -2878,6 +2879,8 @@ components:
               starts: { type: boolean, description: Whether its NGINX would start again }
               second_kms: { $ref: '#/components/schemas/SecondKMSs' }
               unmanaged_keys: { $ref: '#/components/schemas/UnmanagedKeys' }
+              predates_restore: { type: boolean, description: Its last report has come back with a backup }
+              is_ahead: { type: boolean, description: It serves a later certificate than the stored one }
               findings: { $ref: '#/components/schemas/ReportedFindings' }
               troubled_sites: { type: array, items: { $ref: '#/components/schemas/ReportedSite' } }
               troubles: { type: array, items: { type: string }, description: IDs from `server_troubles` }

@@ -19,8 +19,8 @@ package protocol ReportStore: Sendable {
     /// The holders that should report. Only an administrator changes this list.
     func reporters(deadline: Deadline) throws(BackendError) -> [Reporter]
 
-    /// When the cluster's last good snapshot began, and whether a later one failed. Nil if none was recorded.
-    func lastSnapshot(deadline: Deadline) throws(BackendError) -> (start: Int64?, hasFailed: Bool)?
+    /// Nil if no snapshot was recorded.
+    func lastSnapshot(deadline: Deadline) throws(BackendError) -> SnapshotRecord?
 
     func hosts(of holder: RoleHolder, deadline: Deadline) throws(BackendError) -> [String]
 
@@ -29,6 +29,22 @@ package protocol ReportStore: Sendable {
 
     /// - Parameter text: nil deletes the report.
     func setReport(_ text: String?, of holder: RoleHolder, host: String, deadline: Deadline) throws(BackendError)
+}
+
+/// What the script that takes a cluster's snapshots has recorded. Times are seconds since 1970.
+package struct SnapshotRecord: Sendable {
+    /// When the last good snapshot began.
+    package let start: Int64?
+    /// Whether a later one has failed.
+    package let hasFailed: Bool
+    /// The script sets this during a snapshot. So each snapshot contains it, and a restored cluster shows it.
+    package let unfinishedSince: Int64?
+
+    package init(start: Int64?, hasFailed: Bool, unfinishedSince: Int64?) {
+        self.start = start
+        self.hasFailed = hasFailed
+        self.unfinishedSince = unfinishedSince
+    }
 }
 
 package struct Reporter: Sendable {

@@ -14,6 +14,8 @@ package struct FleetInventory: Sendable {
         package let adoptedBy: String?
         package let standing: ChainStanding
         package let storedAt: Int64
+        package let compromisedAt: Int64?
+        package let isRolledBack: Bool
 
         package init(_ chain: CertificateChain, storedAt: Int64) {
             names = chain.names.map(\.text)
@@ -24,6 +26,8 @@ package struct FleetInventory: Sendable {
             adoptedBy = chain.notes.site?.adoptedBy
             standing = chain.standing
             self.storedAt = storedAt
+            compromisedAt = chain.notes.site?.compromise?.time
+            isRolledBack = chain.notes.isRestored == true
         }
     }
 

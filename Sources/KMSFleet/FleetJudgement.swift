@@ -64,6 +64,11 @@ package struct FleetJudgement: Sendable {
             if let expiry = shared.site.notAfter, chain?.isPlaceholder(shared.site) != true {
                 row.not_after = min(row.not_after ?? expiry, expiry)
             }
+            if standing == .stale, let chain, !chain.isRolledBack,
+                shared.site.notBefore ?? 0 > chain.validity.lowerBound
+            {
+                row.is_ahead = true
+            }
             // Only a report from after the grace period shows that the server does not follow.
             if standing == .stale, let chain, report.lastReport > chain.storedAt + graceSeconds {
                 isStaleForLong = true
@@ -101,6 +106,7 @@ package struct FleetJudgement: Sendable {
         row.version = machine.report?.header.version
         row.last_report = machine.report?.lastReport
         row.is_silent = machine.isSilent
+        row.predates_restore = machine.report?.header.predates_restore
         row.challenges = machine.report?.header.challenges
         row.problem = machine.report?.header.problem
         // The findings name the sites of all groups.

@@ -44,6 +44,8 @@ package struct FleetTable: Codable, Sendable {
         package var is_unproven: Bool?
         /// When each name last passed a challenge in one of the renewer's orders.
         package var proven_at: Int64?
+        /// When one of its keys was last declared stolen.
+        package var compromised_at: Int64?
         /// The IDs of its entries in `site_troubles`.
         package var troubles: [String]?
 
@@ -63,6 +65,10 @@ package struct FleetTable: Codable, Sendable {
         package var last_report: Int64?
         /// Whether its reports have stopped.
         package var is_silent: Bool = false
+        /// True if its last report is from before a restore of the KMS, and else nil.
+        package var predates_restore: Bool?
+        /// True if it serves a later certificate than the KMS has, although no rollback was made.
+        package var is_ahead: Bool?
         package var sites: Counts = Counts()
         /// The earliest expiry among its certificates.
         package var not_after: Int64?

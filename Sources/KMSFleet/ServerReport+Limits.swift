@@ -34,6 +34,7 @@ extension ServerReport {
         try Self.check(count: challenges?.newNames.count ?? 0, of: "challenges.new_names", limit: Self.maxNewNames)
         guard !host.isEmpty else { throw .invalid("Field \"host\" is empty") }
         var report = self
+        report.predates_restore = nil
         report.host = try clean(host, "host")
         report.version = try clean(version, "version")
         report.problem = try cleanIfAny(problem, "problem")

@@ -102,6 +102,8 @@ package struct ServerReport: Codable, Equatable, Sendable {
     package var findings: [Finding]?
     /// The public key digests of the KMS keys that NGINX uses besides `sites`. A list of the greatest length may lack some.
     package var unmanaged_keys: [String]?
+    /// True if the report has come back with a backup, and else nil. No sender sets it.
+    package var predates_restore: Bool?
     /// The entry of `unmanaged_keys` for keys whose certificate sync cannot read, such as a path with a variable.
     package static var unidentifiedKey: String { "unknown" }
 

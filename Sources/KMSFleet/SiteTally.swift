@@ -85,6 +85,7 @@ struct SiteTally {
         row.renewal = renewal?.rawValue
         if renewal == .renewer, !isProven { row.is_unproven = true }
         row.proven_at = provenAt
+        row.compromised_at = key.chain?.compromisedAt
         row.servers = counts
         row.behind = behind
         let problems: [Problem] = [renewalProblem(renewer), certificateProblem(at: now)].compactMap(\.self)

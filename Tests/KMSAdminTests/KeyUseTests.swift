@@ -19,6 +19,7 @@ struct KeyUseTests {
         (server(), ["web1", "web2"], "web2 sends no reports"),
         (server { $0.last_report = nil }, [], "web1 has never reported"),
         (server { $0.is_silent = true }, [], "web1 has stopped reporting"),
+        (server { $0.predates_restore = true }, [], "web1 has not reported since the restore"),
         (server { $0.problem = "disk full" }, [], "web1 reports a problem"),
         (server { $0.unmanaged_keys = [ServerReport.unidentifiedKey] }, [], "cannot identify"),
         (server { $0.unmanaged_keys = (0..<ServerReport.maxUnmanagedKeys).map(String.init) }, [], "more keys than"),
@@ -55,6 +56,21 @@ struct KeyUseTests {
             try kms.client().use(of: kms.objects[$0], allVersions: $1)
         }
         #expect(uses == [.used(by: ["web1"]), .unused, .used(by: ["web1"])])
+    }
+
+    @Test func aServedKeysChainIsInUse() throws {
+        let kms = try ScriptedKMS()
+        kms.addCertificate("www-cert", try kms.addKey("www").chain())
+        kms.addCertificate("unserved-cert", try kms.addKey("other").chain())
+        let site = ServerReport.Site(key: "www", name: "www.example.com", state: "ok", isFailure: false)
+        var table = FleetTable()
+        table.servers = [Self.server()]
+        try kms.script("GET " + FleetTable.path, table)
+        try kms.script(
+            "GET " + FleetTable.servingsPath,
+            [FleetTable.Serving(server: "web1", host: "web1", lastReport: 1, standing: .current, site: site)])
+        let uses = try [1, 3].map { try kms.client().use(of: kms.objects[$0], allVersions: false) }
+        #expect(uses == [.used(by: ["web1"]), .neverReported])
     }
 
     @Test(arguments: [true, false])

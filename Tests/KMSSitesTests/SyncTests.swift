@@ -198,4 +198,16 @@ struct SyncTests {
         try server.sync()
         #expect(server.kms.reports.last?.unmanaged_keys == [try #require(server.web.loaded).publicKeyDigest])
     }
+
+    @Test(arguments: ["proxy", "grpc", "uwsgi"])
+    func theReportNamesTheKeysForUpstreams(module: String) throws {
+        let server = try FaultyServer(.joined)
+        try server.write(server.text(of: server.siteFile), to: "own.pem")
+        let directives =
+            "\(module)_ssl_certificate_key own.pem; proxy_ssl_certificate_key engine:pkcs11:pkcs11:object=a;"
+        try server.replace("} }", with: "} \(directives) }")
+        try server.sync()
+        let keys = [try #require(server.web.loaded).publicKeyDigest, ServerReport.unidentifiedKey]
+        #expect(server.kms.reports.last?.unmanaged_keys?.sorted() == keys.sorted())
+    }
 }

@@ -101,13 +101,14 @@ extension OtherKMS {
         var inventory = FleetInventory()
         var ledger = ReportLedger()
         inventory.groups[""] = groupName
+        let restored = try ifReportsAreKept { try store.lastSnapshot(deadline: deadline) }??.unfinishedSince
         for holder in try servers.map(\.holder) + (soleRenewer() == nil ? [] : [renewerHolder]) {
             let since = reporters.first { $0.holder == holder }?.since ?? clock.now
             inventory.apps.append(
                 FleetInventory.App(
                     id: holder.reportID, name: holder.title, role: holder.role, groups: [""],
                     managedGroups: holder.kind == .renewer ? [""] : [], createdAt: since))
-            try perform { try addReports(of: holder, store, to: &ledger, at: clock) }
+            try perform { try addReports(of: holder, store, to: &ledger, at: clock, restoredUntil: restored) }
         }
         let reporting = Set(ledger.reports.map(\.appID))
         let outdated = servers.filter { $0.isUpgraded && !reporting.contains($0.holder.reportID) }
@@ -122,7 +123,8 @@ extension OtherKMS {
     }
 
     private func addReports(
-        of holder: RoleHolder, _ store: any ReportStore, to ledger: inout ReportLedger, at clock: FleetClock
+        of holder: RoleHolder, _ store: any ReportStore, to ledger: inout ReportLedger, at clock: FleetClock,
+        restoredUntil: Int64?
     ) throws {
         let hosts = try store.hosts(of: holder, deadline: deadline)
         do {
@@ -131,7 +133,9 @@ extension OtherKMS {
             }
             for host in hosts {
                 guard let stored = try read(holder, host, store, at: clock.now) else { continue }
-                try ledger.add(stored.report, of: holder.reportID, at: FleetClock(now: stored.time))
+                var report = stored.report
+                if let restoredUntil, stored.time <= restoredUntil { report.predates_restore = true }
+                try ledger.add(report, of: holder.reportID, at: FleetClock(now: stored.time))
             }
         } catch ReportRefusal.overLimit(let reason) {
             var failure = ServerReport(holder.role, host: holder.title, version: "")

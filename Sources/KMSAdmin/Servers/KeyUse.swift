@@ -3,6 +3,7 @@ import CommandSupport
 import FortanixAPI
 import KMSChains
 import KMSFleet
+import KMSModel
 
 /// Whether web servers sign with a key, by their reports.
 package enum KeyUse: Equatable {
@@ -30,11 +31,12 @@ package enum KeyUse: Equatable {
     private static func gap(inReportOf server: FleetTable.Server) -> String? {
         guard server.last_report != nil else { return "\(server.name) has never reported" }
         guard !server.is_silent else { return "\(server.name) has stopped reporting" }
+        if server.predates_restore == true { return "\(server.name) has not reported since the restore" }
         if server.unmanaged_keys?.count == ServerReport.maxUnmanagedKeys {
             return "\(server.name) uses more keys than a report can list"
         }
         if server.unmanaged_keys?.contains(ServerReport.unidentifiedKey) == true {
-            return "\(server.name) has a server block whose key kmsctl cannot identify"
+            return "\(server.name) has a directive whose key kmsctl cannot identify"
         }
         return server.problem.map { "\(server.name) reports a problem (\($0))" }
     }
@@ -45,7 +47,9 @@ package enum KeyUse: Equatable {
         case .used(let users):
             throw CommandFailure(
                 .refused, "these servers still use \(title): \(Output.firstFew(users))",
-                remedy: "Remove its server block there, and run `kmsctl nginx sync`. To delete it anyway, add --force.")
+                remedy:
+                    "Remove its server block or its other uses there, and run `kmsctl nginx sync`. To delete it anyway, add --force."
+            )
         case .unknown(let cause) where isFinal:
             throw CommandFailure(
                 .refused, "servers may still use \(title): \(cause)",
@@ -60,7 +64,9 @@ package enum KeyUse: Equatable {
 extension KeyManager {
     /// - Parameter allVersions: false for only this version of the key.
     package func use(of key: Sobject, allVersions: Bool) throws -> KeyUse {
-        guard storesChains, key.isPrivateKey else { return .neverReported }
+        guard storesChains else { return .neverReported }
+        if key.objType == .certificate { return try use(ofChain: key) }
+        guard key.isPrivateKey else { return .neverReported }
         let name = name(of: key)
         do {
             guard let servers = try reportedServers(ofGroup: key.groupID), var servings = try servings(ofKey: name)
@@ -76,6 +82,15 @@ extension KeyManager {
         } catch let failure as CommandFailure where failure.isRefusal {
             return try hiddenUse(ofKey: name, cause: failure.message)
         }
+    }
+
+    /// The servers of a site need its current chain for each renewal, and for a new server.
+    private func use(ofChain object: Sobject) throws -> KeyUse {
+        let name = String((object.name ?? "").dropLast(certificateName(ofKey: "")?.count ?? 0))
+        guard certificateName(ofKey: name) == object.name, object.isUsable, let key = try existing(name),
+            key.isPrivateKey
+        else { return .neverReported }
+        return try use(of: key, allVersions: true)
     }
 
     /// The servers that name the key outside their sites, as with an engine URI.

@@ -13,6 +13,7 @@ extension OpenBaoTransit: ReportStore {
         var since: String?
         var upgraded: String?
         var started: String?
+        var taking: String?
         var failed: String?
     }
 
@@ -93,11 +94,13 @@ extension OpenBaoTransit: ReportStore {
         return found.filter { $0.kind == .server }
     }
 
-    package func lastSnapshot(deadline: Deadline) throws(BackendError) -> (start: Int64?, hasFailed: Bool)? {
+    package func lastSnapshot(deadline: Deadline) throws(BackendError) -> SnapshotRecord? {
         guard let entry = try entry(at: OpenBaoAccess.snapshotPath(ofGroup: settings.mount), deadline) else {
             return nil
         }
-        return (entry.started.flatMap { UInt32($0) }.map(Int64.init), entry.failed == "true")
+        func time(_ text: String?) -> Int64? { text.flatMap { UInt32($0) }.map(Int64.init) }
+        return SnapshotRecord(
+            start: time(entry.started), hasFailed: entry.failed == "true", unfinishedSince: time(entry.taking))
     }
 
     package func reporters(deadline: Deadline) throws(BackendError) -> [Reporter] {

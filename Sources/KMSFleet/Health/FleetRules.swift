@@ -66,6 +66,10 @@ package enum FleetRules {
             finding.subjects = [machine.title]
             finding.detail = original.text
             finding.remedy = Trouble.of(original, on: machine.role).remedy
+            if original.kind == .serverStale, machine.is_ahead == true {
+                finding.detail = "the server has a newer certificate than the KMS, as after a restore"
+                finding.remedy = "Run `kmsctl site renew NAME` on the renewer."
+            }
             return finding
         }
     }
@@ -89,6 +93,11 @@ package enum FleetRules {
     /// A machine's problems, and a web server's answers to the other questions.
     package static func findings(of machine: FleetTable.Server, at now: Int64) -> [Finding] {
         var found = problems(of: machine)
+        if machine.predates_restore == true, !machine.is_silent {
+            let question: Finding.Question = machine.role == .server ? .serving : .renewal
+            let detail = "the machine's last report is from before the restore of the KMS"
+            found = [.unknown(question, of: machine.title, detail, remedy: "Run `kmsctl status` on that machine.")]
+        }
         guard machine.role == .server else { return found }
         for question in [Finding.Question.serving, .restart, .failover]
         where !found.contains(where: { $0.question == question }) {
@@ -103,8 +112,10 @@ package enum FleetRules {
     }
 
     private static func success(of server: FleetTable.Server, at question: Finding.Question, now: Int64) -> String? {
-        // After an outage or a restore, an old report does not make a server silent.
-        guard let time = server.last_report, !FleetClock(now: now).isSilent(since: time) else { return nil }
+        // After an outage, an old report does not make a server silent.
+        guard let time = server.last_report, server.predates_restore != true,
+            !FleetClock(now: now).isSilent(since: time)
+        else { return nil }
         let hasFailure = server.standing == .failing
         switch question {
         case .serving where !hasFailure: return "the last sync found no failure"

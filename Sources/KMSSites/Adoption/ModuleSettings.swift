@@ -71,8 +71,11 @@ struct ModuleSettings {
             })
     }
 
-    static func repairRemedy(for nginx: LocalNginx) -> String {
-        "As the administrator, run `kmsctl server add NAME --group GROUP`. Move its file here, and run"
+    /// - Parameter isRefused: whether the KMS has refused the credential.
+    static func repairRemedy(for nginx: LocalNginx, isRefused: Bool) -> String {
+        // A restored KMS has the credential that was replaced, which `server add` would hand out again.
+        let removal = isRefused ? "run `kmsctl server remove NAME` if the KMS still lists this server. Then " : ""
+        return "As the administrator, \(removal)run `kmsctl server add NAME --group GROUP`. Move its file here, and run"
             + " `kmsctl nginx adopt NAME.kms\(nginx.option)`."
     }
 
@@ -300,6 +303,6 @@ extension LocalNginx {
     /// How this server gets a new credential, if a server file has installed the current one.
     package var credentialRemedy: String? {
         guard (try? SiteList(self))?.connection != nil else { return nil }
-        return ModuleSettings.repairRemedy(for: self)
+        return ModuleSettings.repairRemedy(for: self, isRefused: true)
     }
 }

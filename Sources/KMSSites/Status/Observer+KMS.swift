@@ -37,7 +37,7 @@ extension Observer {
             if inventory.hasServerFile, site.slot ?? host.firstSlot == host.firstSlot || host.firstSlot == nil,
                 failure.code == .unauthenticated || hasLostSettings
             {
-                failure.remedy = ModuleSettings.repairRemedy(for: host.nginx)
+                failure.remedy = ModuleSettings.repairRemedy(for: host.nginx, isRefused: !hasLostSettings)
             }
             if failure.code == .unreachable, failure.remedy == nil {
                 failure.remedy = "Start the KMS. If it runs, `kmsctl doctor` finds the obstacle."

@@ -45,8 +45,9 @@ struct SyncReporter {
         // The table shows a site's warnings in its own way.
         let findings = health.distinctSites.flatMap(\.findings).filter { $0.level == .failure } + machine
 
-        let unmanaged = all.filter { !$0.site.isManaged && $0.site.usesKMS }
-            .map { $0.observation.installed?.publicKeyDigest ?? ServerReport.unidentifiedKey }.unique
+        let otherSites = all.filter { !$0.site.isManaged && $0.site.usesKMS }.map(
+            \.observation.installed?.publicKeyDigest)
+        let unmanaged = (otherSites + upstreamKeys()).map { $0 ?? ServerReport.unidentifiedKey }.unique
 
         var sent = SentReports(of: nginx)
         for slot in slots {
@@ -60,6 +61,26 @@ struct SyncReporter {
             sent.send(report, toSlot: slot.label, slot.kms)
         }
         sent.save(for: nginx)
+    }
+
+    /// The digest of each client key that may be in a KMS; nil if neither the key's file nor its certificate shows it.
+    private func upstreamKeys() -> [String?] {
+        let configuration = nginx.configuration
+        let values = NginxConfiguration.upstreamKeyDirectives.flatMap(configuration.values).unique
+        guard !values.isEmpty else { return [] }
+        let certificates = configuration.certificatesByKey
+        var digests: [String?] = []
+        for value in values {
+            let source = KeySource(value, in: configuration)
+            guard source.isInKMS != false else { continue }
+            if let key = source.reference?.publicKey {
+                digests.append(try? key.sha256)
+            } else {
+                digests.append(
+                    certificates[value].flatMap { try? observer.chain(in: configuration.resolve($0)) }?.publicKeyDigest)
+            }
+        }
+        return digests
     }
 
     private func probe(_ health: WebServerHealth, isThorough: Bool) -> MachineFacts {

@@ -17,7 +17,17 @@ extension KeyManager {
                 "warning: \(access) at \(endpoint). If that is a standby kmsd, refresh or stop it. If it is a fallback, \(step)"
             )
         }
-        guard let backup = try? lastBackup(), backup.startedAt != nil else { return }
-        Output.note("a restore would undo this, so run \(backup.instruction)")
+        noteThatRestoreUndoesThis()
+    }
+
+    /// For each command that takes access away. It is silent if the KMS knows of no backup.
+    func noteThatRestoreUndoesThis() {
+        do {
+            guard let backup = try lastBackup(), backup.startedAt != nil else { return }
+            Output.noteOnce("a restore would undo this, so run \(backup.instruction)")
+        } catch {
+            // The change may have ended this command's own session.
+            Output.noteOnce("a restore would undo this, so take a new backup")
+        }
     }
 }

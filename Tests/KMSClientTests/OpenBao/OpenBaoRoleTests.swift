@@ -225,11 +225,11 @@ struct OpenBaoRoleTests {
             }
         }
         let snapshot = try kms.expect(
-            #"GET /v1/kms-reports/g/snapshot -> 200 {"data":{"started":"7","failed":"true"}}"#
+            #"GET /v1/kms-reports/g/snapshot -> 200 {"data":{"started":"7","failed":"true","taking":"9"}}"#
         ) {
             try reports.lastSnapshot(deadline: soon)
         }
-        #expect(snapshot?.start == 7 && snapshot?.hasFailed == true)
+        #expect(snapshot?.start == 7 && snapshot?.hasFailed == true && snapshot?.unfinishedSince == 9)
     }
 
     @Test func aNewServerIsListedAsAReporter() throws {

@@ -116,6 +116,22 @@ struct FleetRulesTests {
         ]
     }
 
+    @Test func aReportFromBeforeARestoreSaysNothing() throws {
+        var fleet = try Fleet()
+        fleet.server.predates_restore = true
+        fleet.renewer.predates_restore = true
+        #expect(Set(try fleet.machineFindings().map(\.level)) == [.unknown])
+    }
+
+    @Test func aServerWithANewerCertificateNeedsARenewal() throws {
+        var fleet = try Fleet()
+        fleet.server.sites[0].serial = "01"
+        fleet.server.sites[0].notBefore = fleet.chain.validity.lowerBound + 1
+        #expect(try fleet.machineFindings().contains { $0.remedy?.contains("site renew") == true })
+        fleet.chain.notes.isRestored = true
+        #expect(try !fleet.machineFindings().contains { $0.remedy?.contains("site renew") == true })
+    }
+
     @Test func eachBadFactYieldsItsFinding() throws {
         let healthy = try Fleet()
         #expect(try healthy.siteProblems().isEmpty && healthy.alerts().isEmpty)

@@ -9,7 +9,7 @@ import pytest
 from certificates import HOST
 from clients.tls_client import Traffic, both_versions
 from guides import Machines
-from pages import code_block
+from pages import code_block, inline_code
 from processes import wait_until
 from services.data_center import network
 from services.page_cluster import PAGE, PageCluster
@@ -70,6 +70,10 @@ def backup_status(machine) -> str:
     return machine.shell("env -u BAO_ADDR -u VAULT_ADDR kmsctl status || :").partition("\nbackup")[2].strip()
 
 
+def dated_snapshots(machine) -> list[str]:
+    return sorted(set(re.findall(r"snapshot-\d{8}T\d{6}Z", machine.shell("ls /var/lib/kms-snapshot"))))
+
+
 def test_five_leaders_fail(center):
     with constant_handshakes(center):
         for _ in range(5):
@@ -125,7 +129,7 @@ def test_status_knows_the_snapshots(center):
     for machine in (kms, center.web):
         assert re.match(r"warning +app-aserracorp-com", backup_status(machine))
     assert "start kms-snapshot" in center.web.shell("kmsctl nginx delete-key-files --yes")
-    kms.shell("mkdir /var/lib/kms-snapshot/snapshot-$(date +%a).unfinished; ! systemctl start kms-snapshot")
+    kms.shell("mkdir /var/lib/kms-snapshot/snapshot.unfinished; ! systemctl start kms-snapshot")
     assert backup_status(center.web).startswith("failure")
     assert "renewal   failure" not in kms.shell("kmsctl renewer run; ! kmsctl status")
     kms.shell("rmdir /var/lib/kms-snapshot/*.unfinished; " + re.search("`(.*?)`", backup_status(kms))[1])
@@ -139,18 +143,43 @@ def test_all_nodes_are_lost(center):
     web.shell("kmsctl nginx sync")
     assert center.serial(web, HOST) != saved
     kms.shell("systemctl kill --signal=KILL bao1 bao2 bao3; rm -r /opt/openbao /etc/openbao/*.hcl")
+    # The upgrade's command gives the text of a binary key.
+    text = kms.machine.read("/etc/openbao/unseal.key").strip()
+    kms.machine.write("/root/unseal.key", bytes.fromhex(text))
+    kms.shell(inline_code("upgrade.md", "od -An").replace("\\|", "|") + " >/etc/openbao/unseal.key")
     center.cluster.start_nodes()
-    center.cluster.restore()
+    snapshots = dated_snapshots(kms)
+    center.cluster.restore(snapshots[-1])
+    assert "before the restore" in kms.shell("kmsctl status || :")
     center.follow(web, PAGE, "nginx sync")
     assert center.serial(web, HOST) == saved
     assert "returned to a replaced key" in kms.shell("! kmsctl status")
     kms.shell(re.search("`(kmsctl site rotate .*?)`", web.shell("! kmsctl status"))[1])
     kms.shell("systemctl start kms-snapshot")
+    assert dated_snapshots(kms)[:-1] == snapshots
     web.shell("kmsctl nginx sync")
+    assert "before the restore" not in kms.shell("kmsctl status || :")
     rotated = center.serial(web, HOST)
     kms.shell(f"env -u BAO_ADDR -u VAULT_ADDR kmsctl site renew {HOST}")
     web.shell("kmsctl nginx sync")
     assert center.serial(web, HOST) not in (saved, rotated) and backup_status(kms).startswith("ok")
+
+
+def test_only_old_snapshots_of_the_script_are_pruned(center):
+    kms, old = center.kms, [f"snapshot-2020010{day}T000000Z" for day in range(1, 10)]
+    recent = dated_snapshots(kms)
+    kms.shell(f"touch {' '.join(old)} snapshot-2020-mine snapshot-Mon.until-20200101T000000Z", "/var/lib/kms-snapshot")
+    # A released script has left the weekday's file as the only copy.
+    kms.shell("rm snapshot-$(date +%a); echo released >snapshot-$(date +%a)", "/var/lib/kms-snapshot")
+    kms.shell("systemctl start kms-snapshot")
+    assert dated_snapshots(kms)[:-1] == (old + recent)[-6:]
+    kms.shell(
+        f"""
+        test -e snapshot-2020-mine; test ! -e snapshot-Mon.until-20200101T000000Z
+        grep -x released snapshot-$(date +%a).until-*; cmp snapshot-$(date +%a) {dated_snapshots(kms)[-1]}
+        """,
+        "/var/lib/kms-snapshot",
+    )
 
 
 def test_a_group_in_a_namespace_learns_of_the_snapshot(center):

@@ -2,7 +2,7 @@
 
 import re
 
-from pages import code_block
+from pages import code_block, inline_code
 from processes import wait_until
 from services import openbao, vault
 
@@ -28,7 +28,7 @@ class PageCluster:
             openssl req -x509 -days 365 -newkey rsa:2048 -noenc -subj /CN=bao \
                 -addext 'subjectAltName=DNS:*.example.com' -keyout tls.key -out tls.crt
             cp tls.crt ca.pem && cp ca.pem /etc/kms-pkcs11/bao-ca.pem
-            openssl rand -out unseal.key 32
+            {inline_code(PAGE, "openssl rand")} >unseal.key
         """)
 
     def text(self, words: str) -> str:
@@ -50,9 +50,9 @@ class PageCluster:
             self.reader.machine.write(f"/etc/openbao/{node}.hcl", self.for_node(node, "retry_join"))
             self.reader.shell(f"mkdir -p /opt/openbao/{node}\n" + self.for_node(node, "--now openbao"))
 
-    def administer(self, words: str) -> str:
+    def administer(self, words: str, snapshot: str = "") -> str:
         """Runs a block in the administrator's shell, which keeps its variables."""
-        output = self.reader.shell(self.text(words) + "env")
+        output = self.reader.shell(self.text(words).replace("SNAPSHOT", snapshot) + "env")
         self.reader.variables = self.reader.variables | dict(re.findall(r"(?m)^((?:BAO|VAULT)_\w+)=(.*)", output))
         return output
 
@@ -67,13 +67,13 @@ class PageCluster:
             self.unseal(node)
         self.administer("grep -c true")
 
-    def restore(self):
+    def restore(self, snapshot: str):
         for node in NODES:
             self.reader.shell(self.for_node(node, "data-before"))
         self.reader.shell("systemctl start bao1")
         self.administer(">temporary-init.txt")
         self.unseal("bao1", "temporary-init.txt")
-        self.administer("snapshot restore")
+        self.administer("snapshot restore", snapshot)
         for node in NODES:
             self.reader.shell(self.for_node(node, "systemctl restart"))
             self.unseal(node)
