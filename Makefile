@@ -231,7 +231,7 @@ privileges:
 # The quick tier has every test that is not declared slow. TEST runs slow tests, too.
 # The shard `unit` has more seeds.
 unit-tests: export SITE_EVENT_SEEDS ?= 1
-unit-tests: quick-build
+unit-tests: quick-build venv
 	@$(if $(TEST),.ci/unit-tests quick --filter '$(TEST)',KMS_QUICK_TESTS=1 .ci/unit-tests quick)
 
 integration-tests: test-packages quick-products nginx-module venv
@@ -245,7 +245,7 @@ shard-%: privileges test-all-packages products venv-all conda-programs
 shards-check: venv
 	@.venv/bin/python Tests/Integration/support/shards.py
 
-shard-unit: build
+shard-unit: build venv
 	@.ci/unit-tests release
 
 shard-module: sanitizer-build

@@ -51,6 +51,8 @@ package struct CommandFailure: Error {
         case failedChallenge([String])
         /// The CA issues no certificate for these names, or their challenges could not be set up.
         case refusedNames([String])
+        /// The CA has responded that it will not revoke the certificate for this account.
+        case refusedRevocation
         /// The CA's chain would serve fewer clients than the current one.
         case downgrade
         /// Doctor reports the step as skipped.

@@ -94,19 +94,30 @@ struct AdminClientTests {
         #expect(isKmsd ? isAtomic == true : kms.changes.last == "POST /crypto/v1/keys/www-cert/revoke")
     }
 
-    /// The two certificates are for the old or the new version of the key.
-    @Test(arguments: [("old", "www", true), ("old", "old", false), ("www", "www", false), ("www", "old", false)])
-    func onlyAVersionThatIsNoLongerServedIsRetired(previous: String, current: String, isRetired: Bool) throws {
-        let keys = try ["old": kms.addKey("old"), "www": kms.addKey("www", replacing: "old")]
-        let chains = try [previous, current].compactMap { try keys[$0]?.chain() }
-        kms.addCertificate("old-cert", chains[0])
-        kms.addCertificate("www-cert", chains[1], replacing: "old-cert")
+    @Test(arguments: [true, false]) func anAppLogsInAgainOnceAtTheNodeThatHasLostItsSession(isKeyValid: Bool) throws {
+        let login = "POST /sys/v1/session/auth"
+        func session(_ token: String) -> String {
+            #"{"token_type":"Bearer","expires_in":600,"access_token":"\#(token)","entity_id":"app"}"#
+        }
+        kms.script(login, text: session("first"))
+        kms.script(login, status: isKeyValid ? 200 : 401, text: session("second"))
+        for status in [401, 204, 401] { kms.script("DELETE /a", status: status) }
+        let app = try kms.appClient()
+        #expect(((try? app.send(.delete, "/a", doing: "")) != nil) == isKeyValid)
+        #expect(kms.changes == [login, "DELETE /a", login] + (isKeyValid ? ["DELETE /a"] : []))
+        #expect(kms.requests.dropFirst(2).allSatisfy { $0.node == 0 })
+        guard isKeyValid else { return }
+        #expect(kms.requests.last?.authorization?.text == "Bearer second")
+        #expect(throws: CommandFailure.self) { try app.send(.delete, "/a", doing: "") }
+        #expect(kms.changes.count(where: { $0 == login }) == 3)
+    }
+
+    @Test func aRetirementSetsOnlyTheEndDateOfOneVersion() throws {
+        try kms.addKey("old")
         kms.script("PATCH /crypto/v1/keys/old")
-        try client.retireVersions(ofKey: "www", grace: 30 * day)
-        #expect(kms.changes.count == (isRetired ? 1 : 0))
-        guard isRetired else { return }
+        try client.retire(client.key("old"), at: 2_000_000_000)
         let change = try kms.body(of: "PATCH /crypto/v1/keys/old", as: SobjectRequest.self)
-        #expect(change.deactivationDate?.seconds == chains[0].expiry + 30 * day)
+        #expect(kms.changes.count == 1 && change.deactivationDate?.seconds == 2_000_000_000)
     }
 
     @Test func aChainFindsItsOwnVersionOrNone() throws {

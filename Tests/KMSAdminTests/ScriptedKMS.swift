@@ -39,6 +39,14 @@ final class ScriptedKMS: HTTPTransport, @unchecked Sendable {
         return try AdminClient.connect(to: target, Self.options.get(), transport: self)
     }
 
+    /// The client of an app, whose login the test has scripted.
+    func appClient() throws -> AdminClient {
+        var slot = Configuration.Slot()
+        slot.endpoints = ["https://kms.example.com"]
+        let target = try SavedConnection(slot).target(key: Secret("key"), proxy: ProxySettings())
+        return try AdminClient.connect(to: target, Self.options.get(), transport: self)
+    }
+
     // MARK: Objects
 
     /// Adds a P-256 key whose ID is its name.

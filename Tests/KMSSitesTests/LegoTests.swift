@@ -88,6 +88,13 @@ struct LegoTests {
         #expect(failureMessage { try order(with: lego(version: 6)) }.hasSuffix("is not supported"))
     }
 
+    @Test(arguments: [("unauthorized", true), ("serverInternal", false), ("rateLimited", false)])
+    func onlyTheCAsOwnRefusalEndsTheAttemptsToRevoke(problem: String, isFinal: Bool) throws {
+        let client = try lego(version: 4, prints: "urn:ietf:params:acme:error:\(problem) :: no")
+        let failure = #expect(throws: CommandFailure.self) { try state.revoke(chain, reason: 1, with: client) }
+        #expect((failure?.cause == .refusedRevocation) == isFinal)
+    }
+
     @Test(arguments: [(4, 1), (5, 4)])
     func aRevocationNeedsTheCAsConfirmation(version: Int, reason: Int) throws {
         let message = failureMessage { try state.revoke(chain, reason: reason, with: lego(version: version)) }

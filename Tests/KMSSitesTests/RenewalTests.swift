@@ -43,6 +43,10 @@ final class RenewalTests: ACMEClient {
 
     func checkReady() {}
 
+    func revoke(_ chain: CertificateChain, reason: Int, in directory: String) {
+        Issue.record("a renewal revokes nothing")
+    }
+
     func advice(on chain: CertificateChain?) -> RenewalAdvice {
         let start = chain?.validity.lowerBound ?? 0
         let suggested = window.map { start + lifetime * $0.lowerBound / 100...start + lifetime * $0.upperBound / 100 }

@@ -19,10 +19,8 @@ final class ReportingKMS: KeyManager {
     var servers: [FleetTable.Server]?
     var servings: [FleetTable.Serving]?
     var renewer: (any RenewerEntry)?
-    private(set) var revokedVersions: [String] = []
     private(set) var keyRequests: [SobjectRequest] = []
     private(set) var reports: [ServerReport] = []
-    private(set) var retirementGraces: [Int64] = []
     private(set) var rotationsWithoutExport = 0
 
     init(_ memory: MemoryKMS) { self.memory = memory }
@@ -31,7 +29,6 @@ final class ReportingKMS: KeyManager {
     func send(_ report: ServerReport) { reports.append(report) }
     func reportedServers(ofGroup id: String?) -> [FleetTable.Server]? { servers }
     func servings(ofKey name: String) -> [FleetTable.Serving]? { servings }
-    func retireVersions(ofKey name: String, grace: Int64) { retirementGraces.append(grace) }
 
     func rotateWithoutExport(key name: String) throws -> Sobject {
         rotationsWithoutExport += 1
@@ -58,26 +55,6 @@ final class ReportingKMS: KeyManager {
         throw CommandFailure(.refused, "there is room for only one key")
     }
 
-    func version(before key: Sobject, named name: String) throws -> Sobject? {
-        var found = try inventory().filter(\.isPrivateKey).prefix { $0.kid != key.kid }.last
-        if revokedVersions.contains(found?.kid ?? "") { found?.state = .compromised }
-        return found
-    }
-
-    func plans(for change: KeyChange, keys: [String], allVersions: Bool) -> [KeyChangePlan] {
-        let ids = memory.versions.indices.suffix(allVersions ? .max : 1).map(String.init)
-        return [
-            KeyChangePlan(targets: ids.filter { !revokedVersions.contains($0) }.map { KeyTarget(id: $0, name: "www") })
-        ]
-    }
-
-    func apply(_ change: KeyChange, to key: KeyTarget) throws -> Sobject? {
-        guard change == .revoke(isCompromised: true), let index = Int(key.id) else { throw Unsupported() }
-        revokedVersions.append(key.id)
-        memory.disabledVersions.insert(index)
-        return nil
-    }
-
     // MARK: Forwarded requests
 
     private var base: any KeyManager { memory }
@@ -96,6 +73,14 @@ final class ReportingKMS: KeyManager {
     func checkRenewable(key: String, rotates: Bool) throws { try base.checkRenewable(key: key, rotates: rotates) }
     func chain(ofKey name: String) throws -> CertificateChain? { try base.chain(ofKey: name) }
     func chains(ofKey name: String) throws -> [CertificateChain] { try base.chains(ofKey: name) }
+    func histories(ofKeys names: [String], among objects: [Sobject]) -> [String: KeyHistory] {
+        base.histories(ofKeys: names, among: objects)
+    }
+    func retire(_ version: Sobject, at time: Int64) throws { try base.retire(version, at: time) }
+    func plans(for change: KeyChange, keys: [String], allVersions: Bool) throws -> [KeyChangePlan] {
+        try base.plans(for: change, keys: keys, allVersions: allVersions)
+    }
+    func apply(_ change: KeyChange, to key: KeyTarget) throws -> Sobject? { try base.apply(change, to: key) }
     func rotate(key name: String) throws -> Sobject { try base.rotate(key: name) }
     func store(certificate: SobjectRequest, replacing: Bool) throws -> Sobject {
         try base.store(certificate: certificate, replacing: replacing)

@@ -31,6 +31,14 @@ final class SimulatedRenewer: ACMEClient {
     var isCAUp = true
     var refusedName: String?
     var validation = Validation.complete
+    /// Whether the CA refuses to revoke certificates that this account has not ordered.
+    var revokesOnlyOwn = false
+    /// Called before and after each request to the CA.
+    var onRequest: () throws -> Void = {}
+    private(set) var issued: [Certificate] = []
+    /// The serial numbers that the CA has revoked for a stolen key.
+    private(set) var revoked: Set<String> = []
+    private(set) var revocationRequests = 0
     let kms: ReportingKMS
     let account: String
     private let web: SimulatedServer
@@ -64,9 +72,6 @@ final class SimulatedRenewer: ACMEClient {
         return run.outcomes
     }
 
-    /// Revocations use this script instead of the fake CA.
-    func installLego(_ script: String) throws { try folder.install(script, as: "lego") }
-
     func renewer() throws -> Renewer {
         settings = ["--dns", provider]
         var saved: [String: Any] = [
@@ -90,6 +95,7 @@ final class SimulatedRenewer: ACMEClient {
     func advice(on chain: CertificateChain?) -> RenewalAdvice { RenewalAdvice() }
 
     func order(_ request: String, for names: [AlternativeName], in directory: String) throws -> Validation {
+        try onRequest()
         let key = try Self.publicKey(in: request)
         let succeeds = isCAUp && provider != "broken" && !names.contains { $0.text == refusedName }
         web.clock.advance(seconds: 1)
@@ -103,9 +109,22 @@ final class SimulatedRenewer: ACMEClient {
             notBefore: now, notAfter: now + 90 * 86_400, publicKey: PublicKey(subjectPublicKeyInfo: key, in: context),
             extensions: [.isNoAuthority, .alternativeNames(names)])
         let certificate = try draft.signed(by: web.ca.key, .sha256, issuer: web.ca.certificate, in: context)
+        issued.append(certificate)
+        try onRequest()
         try PrivateFile.makeFolder(of: directory + "/certificates/.")
         try Data(certificate.pem()).write(to: URL(filePath: directory + "/certificates/issued.crt"))
         return validation
+    }
+
+    func revoke(_ chain: CertificateChain, reason: Int, in directory: String) throws {
+        try onRequest()
+        revocationRequests += 1
+        guard isCAUp else { throw CommandFailure(.issuance, "the CA is down") }
+        guard !revokesOnlyOwn || issued.contains(where: { $0.der == chain.leaf.der }) else {
+            throw CommandFailure(.issuance, "the CA reports unauthorized", cause: .refusedRevocation)
+        }
+        if reason == RenewalState.keyCompromise { revoked.insert(chain.serial) }
+        try onRequest()
     }
 
     /// The SubjectPublicKeyInfo of a P-256 key has 91 bytes, and always the same start.

@@ -57,6 +57,7 @@ final class SimulatedServer {
         clock = other?.clock ?? ManualClock()
         kms = try other?.kms ?? MemoryKMS()
         kms.hasPagedInventory = isListed
+        kms.now = { [clock] in clock.time.seconds }
         folder = try ConfigurationFolder()
         system = try ConfigurationFolder()
         ca = try other?.ca ?? TestCA("CA")
@@ -301,6 +302,10 @@ extension SimulatedServer: ACMEClient {
         try PrivateFile.makeFolder(of: directory + "/certificates/.")
         try Data(issue(for: names).pem()).write(to: URL(filePath: directory + "/certificates/issued.crt"))
         return .complete
+    }
+
+    func revoke(_ chain: CertificateChain, reason: Int, in directory: String) throws {
+        throw CommandFailure(.issuance, "this CA revokes nothing")
     }
 
     /// A certificate for the newest key that is named after the first name.

@@ -20,12 +20,11 @@ struct SiteCommandTests {
 
     init() throws {
         web = try SimulatedServer(.joined, isListed: true)
-        // The commands read the system's clock.
+        // A command without a renewer reads the system's clock.
         web.clock.advance(seconds: Int(Timestamp.now.seconds - web.clock.time.seconds) - 3_600)
         old = try web.issue()
         web.kms.stored = old
         renewer = try SimulatedRenewer(of: web)
-        try renewer.installLego("#!/bin/sh\ncase $* in *'--reason 1') echo Certificate was revoked.; esac")
     }
 
     private func fleet() throws -> FleetAccess {
@@ -41,7 +40,7 @@ struct SiteCommandTests {
     @discardableResult
     private func replaceCompromised(isForced: Bool = false) throws -> [String] {
         let rotation = try rotation(isForced: isForced)
-        _ = try rotation.replaceCompromised(resumes: rotation.resumesCompromise())
+        _ = try rotation.replaceCompromised(resumes: rotation.meansRecordedTheft)
         return rotation.revokedSerials
     }
 
@@ -53,17 +52,18 @@ struct SiteCommandTests {
     @Test func aRotationKeepsTheOldKeyUntilItsRetirement() throws {
         renewer.isCAUp = false
         #expect(
-            failureMessage { _ = try rotation().rotate() }.contains("no TXT record") && kms.retirementGraces.isEmpty)
+            failureMessage { _ = try rotation().rotate() }.contains("no TXT record") && web.kms.endDates.isEmpty)
         renewer.isCAUp = true
         _ = try rotation().rotate()
         #expect(try web.kms.versions.count == 2 && web.kms.stored?.isFor(kms.key("www")) == true)
-        #expect(kms.retirementGraces == [30 * day] && kms.revokedVersions.isEmpty)
+        #expect(web.kms.endDates == [0: old.expiry + 30 * day] && web.kms.revokedVersions.isEmpty)
     }
 
     @Test func aCompromisedKeyIsRevokedOnlyOnceEveryServerHasTheNewCertificate() throws {
         func expectWaiting(for cause: String) {
             #expect(
-                failureMessage { try replaceCompromised() }.contains(cause) && kms.revokedVersions.isEmpty, "\(cause)")
+                failureMessage { try replaceCompromised() }.contains(cause) && web.kms.revokedVersions.isEmpty,
+                "\(cause)")
         }
         renewer.isCAUp = false
         expectWaiting(for: "no TXT record")
@@ -81,22 +81,22 @@ struct SiteCommandTests {
         kms.servers = []
         for _ in 0..<2 {
             #expect(try replaceCompromised() == [old.serial])
-            #expect(kms.revokedVersions == ["0"] && web.kms.versions.count == 2)
+            #expect(web.kms.revokedVersions == [0] && web.kms.versions.count == 2)
         }
     }
 
     @Test func everyEarlierVersionIsRevokedAndAnUnconfirmedRevocationFails() throws {
         _ = try kms.rotate(key: "www")
         report(old, as: .stale)
-        try renewer.installLego("#!/bin/sh")
+        renewer.revokesOnlyOwn = true
         #expect(failureMessage { try replaceCompromised(isForced: true) }.contains("\(old.summary), is not revoked"))
-        #expect(kms.revokedVersions == ["0", "1"] && web.kms.versions.count == 3)
+        #expect(web.kms.revokedVersions == [0, 1] && web.kms.versions.count == 3)
     }
 
     @Test func aBoughtCertificatesKeyIsNotRevokedBeforeItsSuccessorIsStored() throws {
         web.kms.stored?.notes.site = SiteRecord(.manual)
         let request = try rotation(isForced: true).replaceCompromised(resumes: false)
-        #expect(request != nil && kms.revokedVersions.isEmpty && renewer.orders.isEmpty)
+        #expect(request != nil && web.kms.revokedVersions.isEmpty && renewer.orders.isEmpty)
     }
 
     @Test func noKeyIsRotatedThatWouldGetNoCertificate() throws {

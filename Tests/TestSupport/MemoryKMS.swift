@@ -54,7 +54,20 @@ package final class MemoryKMS: KeyManager {
     package var hidesDisabledKeys = false
     package var versions: [PrivateKey] = []
     package var disabledVersions: Set<Int> = []
-    package var stored: CertificateChain?
+    package var stored: CertificateChain? {
+        didSet {
+            storedAt = now()
+            if let stored { everStored.append(stored) }
+        }
+    }
+    package var ending = KeyHistory.Ending.scheduled
+    package var now: () -> Int64 = { Timestamp.now.seconds }
+    /// Called before and after each request that changes the key "www" or its chain, and before each that reads them.
+    package var onRequest: (_ isChange: Bool) throws -> Void = { _ in }
+    package private(set) var revokedVersions: Set<Int> = []
+    package private(set) var endDates: [Int: Int64] = [:]
+    private var storedAt: Int64 = 0
+    private var everStored: [CertificateChain] = []
     package var importedVersions: Set<Int> = []
     /// Objects beside the key and its chain, such as a renewer's record.
     package var others: [Sobject] = []
@@ -104,6 +117,7 @@ package final class MemoryKMS: KeyManager {
         var certificate = Sobject(kid: id, name: name + "-cert", objType: .certificate, keyOps: [])
         certificate.value = material.value
         certificate.customMetadata = material.customMetadata
+        if name == "www" { certificate.createdAt = Timestamp(seconds: storedAt) }
         return certificate
     }
 
@@ -120,11 +134,33 @@ package final class MemoryKMS: KeyManager {
             enabled: !disabledVersions.contains(index), publicOnly: false)
         (key.ellipticCurve, key.pubKey) = (.nistP256, Data(try versions[index].subjectPublicKeyInfo()))
         key.origin = importedVersions.contains(index) ? .external : .fortanixHSM
+        switch ending {
+        case .scheduled:
+            key.deactivationDate = endDates[index].map(Timestamp.init(seconds:))
+            if let end = endDates[index], end <= now() { key.state = .deactivated }
+            if revokedVersions.contains(index) { key.state = .compromised }
+        case .immediate:
+            if index <= (revokedVersions.union(endDates.keys).max() ?? -1) { key.keyOps = [.export] }
+        }
         return key
+    }
+
+    private func changing<Value>(_ change: () throws -> Value) throws -> Value {
+        try onRequest(true)
+        let value = try change()
+        try onRequest(true)
+        return value
+    }
+
+    /// Returns a function that puts the key "www" and its chains back as they are now.
+    package func backUp() -> () -> Void {
+        let saved = (versions, stored, storedAt, everStored, revokedVersions, endDates)
+        return { [self] in (versions, stored, storedAt, everStored, revokedVersions, endDates) = saved }
     }
 
     package func inventory() throws -> [Sobject] {
         try permit(.list)
+        try onRequest(false)
         var objects = try versions.indices.map(object)
         if let stored { objects += [object(stored, ofKey: "www", id: "c")] + others }
         objects += try visibleKeys.map(object)
@@ -135,6 +171,8 @@ package final class MemoryKMS: KeyManager {
 
     package func key(_ name: String) throws -> Sobject {
         try permit(.read, name)
+        try onRequest(false)
+        if name == "www-cert", let stored { return object(stored, ofKey: "www", id: "c") }
         guard isInGroup(name) else { return try object(versions.count - 1) }
         guard let key = visibleKeys.last(where: { $0.name == name }) else {
             throw CommandFailure(.notFound, "there is no key \"\(name)\"")
@@ -174,18 +212,49 @@ package final class MemoryKMS: KeyManager {
     package func checkRenewable(key name: String, rotates: Bool) {}
     package func chain(ofKey name: String) -> CertificateChain? { isInGroup(name) ? group.chains[name] : stored }
     package func chains(ofKey name: String) -> [CertificateChain] { chain(ofKey: name)?.history ?? [] }
-    package func retireVersions(ofKey name: String, grace: Int64) {}
+
+    package func histories(ofKeys names: [String], among objects: [Sobject]) -> [String: KeyHistory] {
+        let keys = Dictionary(grouping: objects.filter { $0.isPrivateKey && names.contains($0.name ?? "") }) {
+            $0.name ?? ""
+        }
+        return keys.mapValues { versions in
+            let name = versions[0].name ?? ""
+            let known = isInGroup(name) ? chains(ofKey: name) : everStored
+            return KeyHistory(versions: versions, ending: ending) { known }
+        }
+    }
+
+    package func retire(_ version: Sobject, at time: Int64) throws {
+        guard let index = Int(version.keyID.text) else { throw Unsupported() }
+        try changing { endDates[index] = time }
+    }
+
+    package func plans(for: KeyChange, keys: [String], allVersions: Bool) throws -> [KeyChangePlan] {
+        let signing = try versions.indices.suffix(allVersions ? .max : 1).map(object).filter { !$0.isRevoked }
+        return [KeyChangePlan(targets: signing.map { KeyTarget(id: $0.keyID.text, name: "www") })]
+    }
+
+    package func apply(_ change: KeyChange, to key: KeyTarget) throws -> Sobject? {
+        guard change == .revoke(isCompromised: true), let index = Int(key.id) else { throw Unsupported() }
+        try changing { _ = revokedVersions.insert(index) }
+        return nil
+    }
 
     package func rotate(key name: String) throws -> Sobject {
         let new = try PrivateKey.generateEC(.nistP256, in: TestContext.get())
-        if isInGroup(name) { group.keys.append(Key(name, new)) } else { versions.append(new) }
+        if isInGroup(name) { group.keys.append(Key(name, new)) } else { try changing { versions.append(new) } }
         return try key(name)
     }
 
     package func sign(_ input: [UInt8], with algorithm: SigningAlgorithm, key: Sobject) throws -> [UInt8] {
         let name = key.name ?? ""
         try permit(.sign, name)
-        guard isInGroup(name) else { return try versions[Int(key.kid ?? "") ?? 0].sign(input, algorithm: algorithm) }
+        guard isInGroup(name) else {
+            try onRequest(false)
+            let index = Int(key.kid ?? "") ?? 0
+            guard try object(index).canSign else { throw CommandFailure(.refused, "the key \"\(name)\" cannot sign") }
+            return try versions[index].sign(input, algorithm: algorithm)
+        }
         guard let own = visibleKeys.first(where: { $0.id == key.kid }), try object(own).canSign else {
             throw CommandFailure(.refused, "the key \"\(name)\" cannot sign")
         }
@@ -198,7 +267,7 @@ package final class MemoryKMS: KeyManager {
         try permit(.store, name)
         let chain = try CertificateChain(value: certificate.value, metadata: certificate.customMetadata)
         guard isInGroup(name) else {
-            stored = chain.overwriting(stored)
+            try changing { stored = chain.overwriting(stored) }
             return try key("www")
         }
         guard replacing || group.chains[name] == nil else { throw Self.nameTaken(name + "-cert") }
@@ -217,11 +286,7 @@ package final class MemoryKMS: KeyManager {
     package func create(_: SobjectRequest, with: SobjectRequest) throws -> (key: Sobject, certificate: Sobject) {
         throw Unsupported()
     }
-    package func plans(for: KeyChange, keys: [String], allVersions: Bool) throws -> [KeyChangePlan] {
-        throw Unsupported()
-    }
     package func deletionNotice(of key: KeyTarget) throws -> String? { throw Unsupported() }
-    package func apply(_ change: KeyChange, to key: KeyTarget) throws -> Sobject? { throw Unsupported() }
     package func servedObject(_ name: String) throws -> Sobject { throw Unsupported() }
     package func certificateObjects(_ name: String) throws -> [Sobject] { throw Unsupported() }
     package func allCertificates() throws -> [Sobject] { throw Unsupported() }

@@ -94,24 +94,9 @@ extension OtherKMS {
         try set(newest.chain, of: newest.key)
     }
 
-    package func version(before key: Sobject, named name: String) throws -> Sobject? {
-        try chainsByVersion(name).versions.prefix { $0.kid != key.kid }.last
-    }
-
     package func version(ofKey name: String, for chain: CertificateChain) throws -> Sobject? {
         try chainsByVersion(name).versions.last(where: chain.isFor)
             ?? existing(name).flatMap { chain.isFor($0) ? $0 : nil }
-    }
-
-    /// A version without a certificate may serve one that the KMS does not know. It is retired only with a newer one.
-    package func retireVersions(ofKey name: String, grace: Int64) throws {
-        let known = try chainsByVersion(name)
-        let certified = try known.versions.filter { $0.keyOps.contains(.sign) }.compactMap { key in
-            try known.chain(of: key).map { (key: key, expiry: $0.expiry) }
-        }
-        let expired = certified.dropLast().prefix { $0.expiry + grace < Timestamp.now.seconds }
-        guard let newest = expired.last?.key else { return }
-        try administer { try $0.retire(through: newest.keyID, deadline: deadline) }
     }
 
     func chainsByVersion(_ name: String) throws -> VersionChains {

@@ -86,16 +86,4 @@ extension AdminClient {
         }
         return chain.isFor(key) ? key : nil
     }
-
-    /// Sets a deactivation date on the key of the previous certificate.
-    package func retireVersions(ofKey name: String, grace: Int64) throws {
-        guard let current = try existing(certificateName(ofKey: name)),
-            let previous = try existing(current.links?.replaced).flatMap(chain(in:)),
-            let key = try version(ofKey: name, for: previous), key.name != name, key.deactivationDate == nil,
-            try chain(in: current)?.isFor(key) == false
-        else { return }
-        var change = SobjectRequest()
-        change.deactivationDate = Timestamp(seconds: max(previous.expiry, Timestamp.now.seconds) + grace)
-        try send(.patch, path(of: key), body: change, doing: "scheduling the deactivation of \"\(key.name ?? "")\"")
-    }
 }

@@ -123,11 +123,14 @@ package protocol KeyManager: AnyObject, RenewerDirectory, ServerDirectory {
     /// The version of a key that the chain certifies.
     func version(ofKey name: String, for chain: CertificateChain) throws -> Sobject?
 
-    /// The version that this one has replaced.
-    func version(before key: Sobject, named name: String) throws -> Sobject?
+    /// A listing that has the key's versions and their chains.
+    func objects(ofKey name: String) throws -> [Sobject]
 
-    /// Stops replaced versions from signing once their certificates have been expired for `grace` seconds.
-    func retireVersions(ofKey name: String, grace: Int64) throws
+    /// The histories of those keys that are in a listing. This sends no request.
+    func histories(ofKeys names: [String], among objects: [Sobject]) -> [String: KeyHistory]
+
+    /// Stops a version from signing, as its history's `ending` says. `time` is in seconds since 1970.
+    func retire(_ version: Sobject, at time: Int64) throws
 
     // MARK: Fleets
 
@@ -227,10 +230,6 @@ extension KeyManager {
     }
 
     package func canScheduleDeletion() throws -> Bool { false }
-
-    package func version(before key: Sobject, named name: String) throws -> Sobject? {
-        try existing(key.links?.replaced)
-    }
 
     /// Runs `body`, and then ends the session.
     package func closing<Result>(_ body: (any KeyManager) throws -> Result) throws -> Result {

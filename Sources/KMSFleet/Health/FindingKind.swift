@@ -75,6 +75,11 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     case nodeDown = "node-down"
     case cannotFailOver = "cannot-fail-over"
 
+    // A replaced key.
+    case stolenKey = "stolen-key"
+    case stolenCertificate = "stolen-certificate"
+    case keyNotRetired = "key-not-retired"
+
     // kmsd.
     case kmsdStartFails = "kmsd-start-fails"
     case kmsdLosesName = "kmsd-loses-name"
@@ -169,6 +174,11 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
         case .endsBeforeCertificate: Row(.renewal, .warning, doctor: .warns(.expiry))
         case .nodeDown: Row(.failover, .warning)
         case .cannotFailOver: Row(.failover, .failure)
+
+        // A replaced key.
+        case .stolenKey: Row(.renewal, .failure, doctor: .fails(.renewal))
+        case .stolenCertificate: Row(.renewal, .warning, doctor: .warns(.renewal))
+        case .keyNotRetired: Row(.renewal, .warning, doctor: .warns(.renewal))
 
         // kmsd. Doctor only warns of its backups, because kmsd does not see a snapshot of its disk.
         case .kmsdStartFails: Row(.restart, .failure, doctor: .fails(.nginx))

@@ -51,6 +51,7 @@ package struct MachineFacts {
     // Renewal
     package var renewalObstacles: [Obstacle] = []
     package var renewalAdvice: [Obstacle] = []
+    package var rotations: [RotationFacts] = []
     package var caOutages: [CAOutage] = []
     /// Since when the timer's runs have not reached a node or a CA, by its URL.
     package var outageStarts: [String: Int64] = [:]

@@ -30,6 +30,8 @@ package struct MachineHealth {
     /// The keys that a renewer's or an administrator's view has covered.
     private var seenKeys: Set<String> = []
     private var renewedKeys: Set<String> = []
+    /// The keys whose replacement has been judged.
+    private var rotatedKeys: Set<String> = []
     private var seenServers: Set<[String?]> = []
 
     package init(nginxConfiguration path: String?, state: String?, _ options: ConnectionOptions) throws {
@@ -99,7 +101,8 @@ package struct MachineHealth {
                 table.sites[index].proven_at = check.results[site.key]?.provenAt
             }
             add(table, runCommand: RenewerTimer.command(state: Path.parent(of: folder.path)))
-            findings += try kms.backupFindings()
+            rotatedKeys.formUnion(check.keys)
+            findings += try thefts(in: table, kms) + kms.backupFindings()
         } catch {
             findings.append(Finding(.renewalBlocked, error))
         }
@@ -112,8 +115,10 @@ package struct MachineHealth {
             isAdministrator = target.isAdministrator
             if case .user = target.credential { isAdministrator = true }
             guard isAdministrator || roles.isEmpty else { return }
-            let (table, backup) = try target.connect(options).closing {
-                (try self.table(ofGroup: nil, $0), try $0.backupFindings())
+            let (table, backup) = try target.connect(options).closing { kms in
+                let table = try self.table(ofGroup: nil, kms)
+                findings += try thefts(in: table, kms)
+                return (table, try kms.backupFindings())
             }
             add(table, runCommand: nil)
             findings.removeAll { $0.question == .backup && $0.level != .failure }
@@ -141,6 +146,13 @@ package struct MachineHealth {
                 .serving, try kms.causeOfMissingReports() ?? "this KMS has no reports of web servers",
                 remedy: "Run `kmsctl status` on each web server, and set up its alarm there."))
         return try FleetSurvey(kms, groupID: id, names: [], servers: []).table
+    }
+
+    /// What is left of the thefts that are recorded for sites which this machine does not renew.
+    private mutating func thefts(in table: FleetTable, _ kms: any KeyManager) throws -> [Finding] {
+        let keys = Set(table.sites.filter { $0.compromised_at != nil }.map(\.key)).subtracting(rotatedKeys)
+        rotatedKeys.formUnion(keys)
+        return try RotationFacts.all(ofKeys: keys, kms, now: now).flatMap(RotationRules.findings)
     }
 
     /// Leaves out what this machine sees directly.

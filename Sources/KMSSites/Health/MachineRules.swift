@@ -22,7 +22,7 @@ package struct MachineRules {
         let parts: [[Finding]] = [
             rules.system, rules.start, rules.nginxSetup, rules.certificateUses, rules.connection,
             facts.endDates.compactMap(rules.judge), facts.secondKMSs.flatMap(rules.failover), rules.renewal,
-            facts.failedRuns.map(rules.judge),
+            facts.rotations.flatMap(RotationRules.findings), facts.failedRuns.map(rules.judge),
         ]
         return Array(parts.joined())
     }

@@ -127,7 +127,6 @@ package final class Lego: ACMEClient {
         throw try failure(of: outcome, result: "the account at \(server) is unknown", hint: nil)
     }
 
-    /// - Parameter reason: the reason code of RFC 5280.
     package func revoke(_ chain: CertificateChain, reason: Int, in directory: String) throws {
         let directory = Target.absolute(directory)
         let file = "\(directory)/certificates/\(chain.serial.lowercased()).crt"
@@ -142,9 +141,10 @@ package final class Lego: ACMEClient {
         }
         // lego 5 can exit with 0 although it has revoked nothing.
         if outcome.log.confirmsRevocation || outcome.log.problem?.type == "alreadyRevoked" { return }
-        let failure = try failure(
+        var failure = try failure(
             of: outcome, result: "the CA did not confirm the revocation",
             hint: "Use the --state, --server and --email with which the certificate was ordered.")
+        if let problem = outcome.log.problem, problem.type != "serverInternal" { failure.cause = .refusedRevocation }
         guard let deferral = Self.deferral(in: outcome.log) else { throw failure }
         throw CommandFailure(
             .issuance, "the CA did not confirm the revocation: \(deferral.reason)",

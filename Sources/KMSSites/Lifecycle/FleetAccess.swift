@@ -147,22 +147,6 @@ package final class FleetAccess {
         return try ChainStore(file: nil).current(site.key, kms())
     }
 
-    /// Stores the site's current chain again with a changed record, and returns whether that differed.
-    @discardableResult
-    func updateRecord(of site: StoredSite, _ change: (inout SiteRecord, CertificateChain) -> Void) throws -> Bool {
-        let current: CertificateChain = try chain(of: site)
-        let old: SiteRecord = current.notes.site ?? SiteRecord(.manual)
-        var record: SiteRecord = old
-        change(&record, current)
-        guard record != old else { return false }
-        var chain: CertificateChain = current
-        chain.notes.site = record
-        let kms: any KeyManager = try kms()
-        let key: Sobject = try kms.version(ofKey: site.key, for: chain) ?? kms.key(site.key)
-        try ChainStore(file: nil).write(chain, name: site.key, key: key, kms)
-        return true
-    }
-
     /// The CSR for the site's next certificate.
     func signingRequest(for site: StoredSite) throws -> String {
         let kms: any KeyManager = try kms()

@@ -87,7 +87,7 @@ package struct SiteAddition {
         guard let site, !site.chain.isPlaceholder, let old = site.record, let new = options.acmeServer,
             new != old.acmeServer
         else { return failure }
-        try fleet.updateRecord(of: site) { record, _ in
+        try fleet.kms().updateRecord(ofKey: site.key) { record, _ in
             record.acmeServer = old.acmeServer
             record.renewal = old.renewal
         }
@@ -243,7 +243,7 @@ package struct SiteAddition {
             Output.note("the renewer no longer renews \(site.title). To undo that, use --challenge instead of --csr")
             FileUsers.warn(aboutSitesOf: [site.key])
         }
-        return try fleet.updateRecord(of: site) { record, chain in
+        return try fleet.kms().updateRecord(ofKey: site.key) { record, chain in
             record = new
             let missing: [AlternativeName] = missingNames(of: chain)
             record.wantedNames = missing.isEmpty ? nil : (chain.names + missing).withoutOverlap.map(\.text)

@@ -28,4 +28,7 @@ package protocol ACMEClient {
     ///
     /// - Throws: `OrderDeferral` if the CA asks for a later attempt.
     func order(_ request: String, for names: [AlternativeName], in directory: String) throws -> Validation
+
+    /// Returns once the CA has confirmed the revocation. `reason` is a code of RFC 5280, and `directory` is empty.
+    func revoke(_ chain: CertificateChain, reason: Int, in directory: String) throws
 }

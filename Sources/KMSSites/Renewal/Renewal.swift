@@ -65,8 +65,6 @@ package final class Renewal {
     package private(set) var current: CertificateChain?
     var names: [AlternativeName] { options.names }
 
-    /// How long a replaced key outlives its certificate, in seconds.
-    static var grace: Int64 { 30 * 86_400 }
     private static var clockRemedy: String { "Synchronize the clock with NTP (timedatectl set-ntp true)." }
 
     package init(_ job: RenewalJob, _ options: Options = Options()) {
@@ -125,11 +123,10 @@ package final class Renewal {
             let newest = try isDue ? current?.publicKeyDigest : key.publicKeyDigest()
             record.checked = RenewalState.Check(time: job.rules.now, publicKey: newest ?? "")
         }
-        let hasOldKey = record.hasReplacedKey.take() == true || options.rotatesKey
         try state.write(record)
         step = .check
         // Retirement uses this machine's clock.
-        if hasOldKey, store.chainFile == nil, abs(rules.clockCorrection) < 86_400 { try retireOldKeys() }
+        if options.rotatesKey, store.chainFile == nil, abs(rules.clockCorrection) < 86_400 { try retireOldKeys() }
         return isDue
     }
 
@@ -279,8 +276,9 @@ package final class Renewal {
         var key = key
         let issued = try pending(for: key) ?? obtain(for: &key)
         step = .order
-        // The challenges can take longer than a session lasts, and an import can come between.
         try withKMS { kms in
+            // An import can have come between.
+            kms.forgetResponses()
             current = try store.read(keyName, kms)
             var chain = try admitted(issued)
             if options.dropsNames { chain.notes.site?.wantedNames = nil }
@@ -330,7 +328,6 @@ package final class Renewal {
             onRotation()
         } else if let rule = job.keyRule, try replacesImported(key) {
             key = try withKMS { try rule.replace(key: keyName, $0) }
-            record.hasReplacedKey = true
         }
         try refuseCompromised(key)
         do {
@@ -420,7 +417,14 @@ package final class Renewal {
 
     private func retireOldKeys() throws {
         do {
-            try withKMS { try $0.retireVersions(ofKey: keyName, grace: Self.grace) }
+            try withKMS { kms in
+                guard let current else { return }
+                let site = StoredSite(
+                    key: keyName, groupID: try kms.key(keyName).groupID, chain: current, storedAt: nil)
+                let run = try RotationRun(
+                    site, for: .timer, renewer: nil, alwaysRetires: true, now: { self.rules.now }, connect: { kms })
+                _ = try run.advance()
+            }
         } catch var failure as CommandFailure {
             failure.message = "the stored certificate is current, but the old key was not retired: " + failure.message
             throw failure

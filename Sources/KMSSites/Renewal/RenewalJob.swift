@@ -138,17 +138,21 @@ package struct RenewalJob {
 
     /// Tries the former accounts too, because some CAs let only the account that ordered a certificate revoke it.
     package func revoke(_ chain: CertificateChain, reason: Int) throws {
-        do {
-            try state.revoke(chain, reason: reason, with: acme.lego)
-        } catch var failure as CommandFailure {
-            for account in acme.formerAccounts {
-                var former = acme
-                former.options.importedAccount = account
-                if (try? state.revoke(chain, reason: reason, with: former.lego)) != nil { return }
+        var failures: [CommandFailure] = []
+        for account in [acme.options.importedAccount] + acme.formerAccounts {
+            var settings = acme
+            settings.options.importedAccount = account
+            do {
+                return try state.revoke(chain, reason: reason, with: client(settings))
+            } catch let failure as CommandFailure {
+                failures.append(failure)
             }
-            if acme.options.requiresImportedAccount { failure.remedy = Self.revocationRemedy(for: chain, ofKey: key) }
-            throw failure
         }
+        var failure = failures[0]
+        // An account that could not ask may still be the right one.
+        if failures.contains(where: { $0.cause != .refusedRevocation }) { failure.cause = nil }
+        if acme.options.requiresImportedAccount { failure.remedy = Self.revocationRemedy(for: chain, ofKey: key) }
+        throw failure
     }
 
     static func revocationRemedy(for chain: CertificateChain, ofKey key: String) -> String {

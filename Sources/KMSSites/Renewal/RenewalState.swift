@@ -15,6 +15,12 @@ package struct RenewalState {
         let publicKey: String
     }
 
+    /// The last attempt to retire a replaced version, if the KMS has refused it.
+    struct FailedRetirement: Codable, Equatable {
+        let time: Int64
+        let message: String
+    }
+
     /// What the runs for one key remember.
     struct Record: Codable, Equatable {
         /// The fingerprint of the current certificate, its ACME server, and the time that this has suggested.
@@ -36,12 +42,11 @@ package struct RenewalState {
         var lastResult: RenewalResult? { didSet { releasedFailure = nil } }
         /// Why the last order of a released version failed.
         private(set) var releasedFailure: String?
-        /// Whether a run has replaced an imported key, which is retired once the new one has a certificate.
-        var hasReplacedKey: Bool?
+        var failedRetirement: FailedRetirement?
 
         private enum CodingKeys: String, CodingKey {
             case certificate, server, suggestedTime, settings, lastOrder, advisedOrders, backoff, waitingSince
-            case heldUntil, checked, hasReplacedKey
+            case heldUntil, checked, failedRetirement
             case lastResult = "proof"
             case releasedFailure = "lastFailure"
         }
@@ -158,7 +163,19 @@ package struct RenewalState {
     package static var keyCompromise: Int { 1 }
 
     /// Whether this machine has reported the key with this digest as stolen. A restored KMS has forgotten that.
-    func isCompromised(publicKey digest: String) -> Bool { Path.isTaken(compromiseFile(of: digest)) }
+    func isCompromised(publicKey digest: String) -> Bool {
+        Path.isTaken(compromiseFile(of: digest)) || isConfirmedStolen(publicKey: digest)
+    }
+
+    /// Whether an operator has ordered this machine to revoke that key.
+    func isConfirmedStolen(publicKey digest: String) -> Bool { Path.isTaken(theftFile(of: digest)) }
+
+    func confirmStolen(publicKey digest: String) throws {
+        try PrivateFile.makeFolder(of: recordFile)
+        try PrivateFile.replace(theftFile(of: digest), with: [], mode: 0o600)
+    }
+
+    private func theftFile(of digest: String) -> String { "\(own)/\(digest).stolen" }
 
     package func markKeyCompromised(of chain: CertificateChain) throws {
         try PrivateFile.replace(compromiseFile(of: chain.publicKeyDigest), with: [], mode: 0o600)
@@ -175,11 +192,11 @@ package struct RenewalState {
     }
 
     /// Revokes a certificate at the CA, and records that.
-    package func revoke(_ chain: CertificateChain, reason: Int, with lego: Lego) throws {
+    package func revoke(_ chain: CertificateChain, reason: Int, with client: any ACMEClient) throws {
         try whileLocked {
-            try lego.checkReady()
+            try client.checkReady()
             if reason == Self.keyCompromise { try markKeyCompromised(of: chain) }
-            try withScratchDirectory { try lego.revoke(chain, reason: reason, in: $0) }
+            try withScratchDirectory { try client.revoke(chain, reason: reason, in: $0) }
             try markRevoked(chain)
         }
     }
@@ -187,6 +204,18 @@ package struct RenewalState {
     package func markRevoked(_ chain: CertificateChain) throws {
         try PrivateFile.replace(revocationFile(of: chain), with: Array("confirmed\n".utf8), mode: 0o600)
     }
+
+    /// Notes that the CA lets none of this machine's accounts revoke it.
+    func markRefused(_ chain: CertificateChain) throws {
+        try PrivateFile.replace(refusalFile(of: chain), with: [], mode: 0o600)
+    }
+
+    func revocation(of chain: CertificateChain) -> RotationFacts.Revocation {
+        if isConfirmedRevoked(chain) { return .confirmed }
+        return Path.isTaken(refusalFile(of: chain)) ? .refused : .pending
+    }
+
+    private func refusalFile(of chain: CertificateChain) -> String { "\(own)/\(chain.fingerprint).refused" }
 
     private func revocationFile(of chain: CertificateChain) -> String { "\(own)/\(chain.fingerprint).revoked" }
 }

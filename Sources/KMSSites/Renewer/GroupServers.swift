@@ -12,8 +12,9 @@ struct GroupServers {
 
     init() {}
 
-    init(ofGroup id: String?, _ kms: any KeyManager) throws {
-        let all = try kms.reportedServers(ofGroup: id)
+    init(ofGroup id: String?, _ kms: any KeyManager) throws { self.init(try kms.reportedServers(ofGroup: id)) }
+
+    init(_ all: [FleetTable.Server]?) {
         hasReports = all != nil
         servers = all?.filter { $0.role == .server } ?? []
     }

@@ -51,7 +51,7 @@ package final class Renewer {
             } catch var failure as CommandFailure where failure.code == .unauthenticated && settings.slot == nil {
                 failure.message = "the KMS rejects the renewer of \"\(settings.group)\": \(failure.message)"
                 failure.remedy =
-                    "Run `kmsctl renewer setup --group \(settings.group.shellWord)` again. If another machine is the renewer now, delete \(folder.path)."
+                    "Run `kmsctl renewer setup --group \(settings.group.shellWord) --replace`. If another machine is the renewer now, delete \(folder.path) instead."
                 throw failure
             }
         }

@@ -15,6 +15,16 @@ struct RenewerPlan {
         let record: RenewalState.Record
         let need: RenewalNeed
         let result: RenewalResult?
+        /// Nil if the listing lacks the key.
+        let history: KeyHistory?
+
+        /// What the listing shows of a replacement of the site's key.
+        func rotation(_ renewer: Renewer) throws -> RotationFacts? {
+            guard let history else { return nil }
+            var facts = try RotationFacts(site, history, state: renewer.state(ofKey: site.key), now: renewer.rules.now)
+            facts.retirementFailure = record.failedRetirement
+            return facts
+        }
 
         /// Fails with what is known to stop the site's renewal, without asking the CA.
         func checkRecord(_ kms: any KeyManager) throws {
@@ -54,12 +64,17 @@ struct RenewerPlan {
         let own = chosen.filter {
             $0.record?.renewal == .renewer && $0.groupID == settings.groupID && seen.insert($0.key).inserted
         }
-        tasks = try own.map { try Self.task(for: $0, key: keys[$0.key], renewer, isForced: isForced) }
-            .sorted { $0.rank < $1.rank }
+        let histories = kms.histories(ofKeys: own.map(\.key), among: objects)
+        tasks = try own.map {
+            try Self.task(for: $0, key: keys[$0.key], histories[$0.key], renewer, isForced: isForced)
+        }
+        .sorted { $0.rank < $1.rank }
         damaged = contents.damaged.filter { selection.isEmpty || selection.contains($0.key) }
     }
 
-    private static func task(for site: StoredSite, key: Sobject?, _ renewer: Renewer, isForced: Bool) throws -> Task {
+    private static func task(
+        for site: StoredSite, key: Sobject?, _ history: KeyHistory?, _ renewer: Renewer, isForced: Bool
+    ) throws -> Task {
         let state = try renewer.state(ofKey: site.key)
         let record = state.read()
         let chain = site.chain
@@ -73,6 +88,6 @@ struct RenewerPlan {
         facts.isForced = isForced
         let job = Result { try renewer.job(forKey: site.key, chain) }
         let result = try? job.get().lastResult(in: record)
-        return Task(site: site, key: key, job: job, record: record, need: .of(facts), result: result)
+        return Task(site: site, key: key, job: job, record: record, need: .of(facts), result: result, history: history)
     }
 }

@@ -28,6 +28,8 @@ package final class RenewerRun {
         var earlierFailure: String?
         /// The last result with today's names and settings.
         var result: RenewalResult?
+        /// What is left of a replacement of its key.
+        var rotation: [Finding] = []
 
         package var isProven: Bool { result?.isProven == true }
 
@@ -89,7 +91,12 @@ package final class RenewerRun {
         for task in plan.tasks {
             var outcome = Outcome(key: task.site.key, chain: task.site.chain, event: .unchanged)
             outcome.result = task.result
-            do { try task.checkRecord(renewer.session.get()) } catch { outcome.event = .failed(CommandFailure(error)) }
+            do {
+                outcome.rotation = try task.rotation(renewer).map(RotationRules.findings) ?? []
+                try task.checkRecord(renewer.session.get())
+            } catch {
+                outcome.event = .failed(CommandFailure(error))
+            }
             run.finish(outcome)
         }
         try run.report(problem: nil)
@@ -118,7 +125,11 @@ package final class RenewerRun {
             running.insert(outcome.key)
             defer { running.remove(outcome.key) }
             do {
-                try perform(task, &outcome)
+                // A revocation that keeps failing must not let the certificate expire.
+                let rotation = Result { try RotationTurn(task, renewer).take(findings: &outcome.rotation) }
+                let renewal = Result { try perform(task, &outcome) }
+                try rotation.get()
+                try renewal.get()
             } catch let wait as ServersNotReady {
                 outcome.event = .waiting(wait.servers)
             } catch {
@@ -214,7 +225,7 @@ package final class RenewerRun {
             site.provenAt = outcome.result?.provenAt
             return site
         }
-        report.setFindings(renewer.machineFindings())
+        report.setFindings(outcomes.flatMap(\.rotation) + renewer.machineFindings())
         try renewer.session.get().send(report)
     }
 }

@@ -42,7 +42,9 @@ struct CertificateRollback: ParsableCommand {
             }
             if old.isPlaceholder { throw refusal("it is a placeholder, which no client accepts") }
             if try subject.isRevoked(old) { throw refusal("it is revoked") }
-            if current?.notes.site?.compromise?.publicKey == old.publicKeyDigest {
+            if let theft = current?.notes.site?.compromise,
+                try kms.digests(ofKey: name, through: theft.publicKey).contains(old.publicKeyDigest)
+            {
                 throw refusal("its key is compromised", or: "finish `kmsctl site rotate --compromised`")
             }
             let keyName: String = old.keyName ?? name

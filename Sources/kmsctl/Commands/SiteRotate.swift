@@ -22,7 +22,7 @@ struct SiteRotate: ParsableCommand {
 
                 The old key of an ACME site signs until 30 days after its certificate expires. With --compromised, kmsctl \
                 instead waits until the web servers report the new certificate, and then revokes all earlier versions of the \
-                key and their certificates. A repeat resumes it.
+                key and their certificates. If the command stops, the renewer finishes that, and status fails until then.
                 """)
     }
 
@@ -57,7 +57,7 @@ struct SiteRotate: ParsableCommand {
         let fleet: FleetAccess = try subject.fleet(options, state: order.directory.state)
         let site: StoredSite = try fleet.site(named: subject.name)
         let rotation: SiteRotation = try SiteRotation(site, fleet, order.siteWait)
-        let resumes: Bool = try compromised && !again && rotation.resumesCompromise()
+        let resumes: Bool = compromised && !again && rotation.meansRecordedTheft
         try check(site, rotation, fleet, resumes: resumes)
         if compromised, !yes {
             try Confirmation(verb: "revoke").ask(
@@ -66,6 +66,10 @@ struct SiteRotate: ParsableCommand {
         }
         // A failed revocation of a certificate must not hide this.
         defer { if compromised { try? noteRemainingKeys(of: site, fleet.kms()) } }
+        // Other machines learn from the renewer's report whether a stolen key is left.
+        defer {
+            if compromised, let renewer = fleet.localRenewer(of: site) { try? RenewerRun.reportRecords(of: renewer) }
+        }
         let request: String? = try compromised ? rotation.replaceCompromised(resumes: resumes) : rotation.rotate()
         let lines: [String] =
             try request.map { try order.write($0, forKey: site.key, fleet) }

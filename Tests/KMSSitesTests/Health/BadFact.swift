@@ -33,7 +33,7 @@ struct FindingKindTests {
         let tables: [[FindingKind]] = [
             MachineRulesTests.badFacts.map(\.kind), KMSRulesTests.badFacts.map(\.kind),
             FleetRulesTests.badSites.map(\.kind), FleetRulesTests.badMachines.map(\.kind),
-            SiteRulesTests.badFacts.map(\.fact.kind),
+            SiteRulesTests.badFacts.map(\.fact.kind), RotationTests.badFacts.map(\.kind),
         ]
         #expect(Set(FindingKind.allCases.filter { $0.row.level != .ok }).subtracting(tables.joined()) == [])
     }

@@ -44,7 +44,11 @@ package struct RenewerCheck {
         }
         for task in plan.tasks {
             do {
-                try check(task, renewer.session.get())
+                let kms = try renewer.session.get()
+                if let rotation = try task.rotation(renewer) {
+                    facts.rotations.append(try rotation.withReports(from: kms))
+                }
+                try check(task, kms)
             } catch let failure as CommandFailure where !failure.endsRun {
                 facts.renewalObstacles.append((task.site.title, failure))
             }

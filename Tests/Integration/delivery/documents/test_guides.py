@@ -307,10 +307,10 @@ def test_a_restore_loses_a_name_and_brings_back_a_stolen_key(center):
     for web in center.servers.values():
         assert code_block("backup.md", "site add").strip() in center.follow(web, "backup.md", "nginx sync")
     assert served(center, SHOP) == stolen
-    issued = center.pebble.issued()
-    assert "--compromised --again" in center.kms.shell("! kmsctl renewer run")
-    assert center.pebble.issued() == issued
+    assert "a stolen key can still sign" in center.kms.shell("! kmsctl status")
     with center.syncing():
+        center.kms.shell("kmsctl renewer run")
+        assert SHOP in center.kms.shell(f"kmsctl cert list --site {SHOP} | grep current | grep -vi {stolen}")
         center.follow(center.kms, "backup.md", "site rotate")
         center.follow(center.kms, "backup.md", "site add")
     sync(center)
@@ -415,7 +415,8 @@ def test_a_restore_after_that_break_in(center):
         server.machine.write("/etc/nginx/conf.d/blog.conf", block)
     sync(center)
     restore(center)
-    web.shell(f"{attack}; ! kmsctl nginx sync")
+    remedy = web.shell(f"{attack}; ! kmsctl nginx sync")
+    assert remedy.index("kmsctl server remove") < remedy.index("kmsctl server add")
     assert "repeat `kmsctl site add`" in other.shell("! kmsctl nginx sync")
     center.follow(center.kms, "backup.md", "server remove")
     web.shell(f"! {attack}")
@@ -494,6 +495,7 @@ def test_a_stolen_backup(center):
     for words in ("mv /var/lib/kmsd/data/master.key.old", "kmsd test-backup"):
         center.follow(kms, "backup.md", words)
     assert "kmsd test-backup" not in kms.shell("kmsctl status || :")
+    center.follow(kms, EMERGENCIES, "kmsd-new-key")
     center.follow(kms, EMERGENCIES, "master.key.old")
     assert "master key" in kms.shell(
         "! kmsd restore --data old-data --master-key-file /safe/master.key /backup/*monday"

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSFleet
+import KMSSupport
+
+/// The web servers that may still sign with some versions of a site's key, by their titles.
+package struct Holdouts: Equatable {
+    /// These serve the site with such a version, and follow at their next sync.
+    private(set) var following: [String] = []
+    /// These have stopped reporting such a version, or have not reported at all, or not since a restore.
+    private(set) var unheard: [String] = []
+    /// These name such a version outside the site, or have a key that kmsctl cannot identify.
+    private(set) var otherUsers: [String] = []
+
+    init() {}
+
+    init(of versions: some Sequence<RotationFacts.Version>, _ reports: RotationFacts.Reports) {
+        let digests = Set(versions.map(\.digest))
+        let group = GroupServers(reports.servers)
+        let behind = reports.servings.filter { $0.site.isInUse && $0.site.publicKey.map(digests.contains) != false }
+        following = behind.filter { $0.standing != .silent }.map { group.title(of: $0.server, host: $0.host) }.unique
+        let silent = behind.filter { $0.standing == .silent }.map { group.title(of: $0.server, host: $0.host) }
+        let restored = reports.servers.filter { $0.role == .server && $0.predates_restore == true }.map(\.name)
+        unheard = (silent + group.unknown + restored).unique
+        if reports.isIncomplete { unheard.append("those with an older kmsctl") }
+        otherUsers =
+            reports.servers.filter { $0.mayUse(oneOf: digests) }.map { group.title(of: $0.name, host: $0.host) }.unique
+    }
+
+    var isEmpty: Bool { self == Holdouts() }
+
+    var cause: String {
+        let late = (following + unheard).unique
+        guard late.isEmpty else {
+            return "these servers have not reported the new certificate: \(Output.firstFew(late))"
+        }
+        return "these servers may use the old key outside the site: \(Output.firstFew(otherUsers))"
+    }
+
+    var remedy: String {
+        guard following.isEmpty, unheard.isEmpty else {
+            return "Run `kmsctl nginx sync` on each. If one is gone, run `kmsctl server remove`."
+        }
+        return
+            "Replace the key in their other directives, such as proxy_ssl_certificate_key, and run `kmsctl nginx sync` there."
+    }
+}
+
+extension FleetTable.Server {
+    fileprivate func mayUse(oneOf digests: Set<String>) -> Bool {
+        guard let keys = unmanaged_keys else { return false }
+        let isIncomplete = keys.count == ServerReport.maxUnmanagedKeys || keys.contains(ServerReport.unidentifiedKey)
+        return isIncomplete || !digests.isDisjoint(with: keys)
+    }
+}

@@ -1,0 +1,144 @@
+"""The timers finish an interrupted `site rotate --compromised`, and no deletion overlooks a use of a key."""
+
+import signal
+import subprocess
+from types import SimpleNamespace
+
+import pytest
+from server_group import ServerGroup
+from transit_admin import TransitAdmin
+
+from certificates import HOST
+from kms import running_kms
+from processes import PATIENCE, clean_environment, output_of, run
+from services.openbao import OpenBao
+from services.pebble import Pebble
+from tls_material import written
+
+pytestmark = pytest.mark.slow
+
+KEY = HOST.replace(".", "-")
+COMPROMISED = ("site", "rotate", HOST, "--compromised", "--yes")
+only_kmsd = pytest.mark.parametrize("backend", ["kmsd"], indirect=True)
+
+
+@pytest.fixture(scope="module")
+def pebble(tmp_path_factory):
+    with Pebble(tmp_path_factory.mktemp("acme") / "pebble") as ca:
+        yield ca
+
+
+@pytest.fixture(params=["kmsd", "openbao"])
+def backend(request, binaries, tmp_path):
+    if request.param == "kmsd":
+        with running_kms(binaries, tmp_path / "kms") as kms:
+            yield SimpleNamespace(server=kms, environment={}, group="web")
+        return
+    node = OpenBao(tmp_path / "openbao")
+    request.addfinalizer(node.stop)
+    node.start()
+    yield TransitAdmin(binaries, [node], tmp_path)
+
+
+@pytest.fixture
+def group(binaries, nginx_module, backend, pebble, tmp_path):
+    with ServerGroup(binaries, nginx_module, backend, pebble, tmp_path) as group:
+        group.name, group.env = backend.group, clean_environment(HOME=str(tmp_path), **group.trust)
+        group.web = group.add_certbot_server()
+        group.set_up_renewer()
+        group.balance()
+        group.join(group.web)
+        group.renew()
+        group.sync()
+        yield group
+
+
+def renewer(group, *arguments, code=0) -> str:
+    """Runs kmsctl as root on the renewer, without a login."""
+    result = run(group.binaries.kmsctl, *arguments, group.state, env=group.env, check=False, timeout=300)
+    assert result.returncode == code, output_of(result)
+    return output_of(result)
+
+
+def waiting_rotation(group) -> subprocess.Popen:
+    command = [group.binaries.kmsctl, *COMPROMISED, group.state]
+    process = group.enter_context(subprocess.Popen(command, env=group.env, stderr=subprocess.PIPE, text=True))
+    group.callback(process.kill)
+    assert any(f"waiting for {group.web.name}" in line for line in process.stderr)
+    return process
+
+
+def signing_versions(group) -> int:
+    """The site has three: the imported key, the stolen one and its successor."""
+    if isinstance(group.kms, TransitAdmin):
+        requests = [{"input": "AAAA", "key_version": version} for version in (1, 2, 3)]
+        return [group.kms.node.send("POST", f"{group.name}/sign/{KEY}", body)[0] for body in requests].count(200)
+    objects = group.kms.json("key", "list", "--group", group.name)
+    return [key["state"] for key in objects if key["obj_type"] in ("EC", "RSA")].count("Active")
+
+
+def test_the_timers_finish_a_killed_command(group, pebble):
+    stolen = group.web.served()
+    with group.web.traffic():
+        waiting_rotation(group).kill()
+        renewer(group, "renewer", "run")
+        assert signing_versions(group) == 3 and pebble.status(stolen.serial_number)["Status"] == "Valid"
+        for status in (renewer(group, "status", code=2), group.admin("status", code=2)):
+            assert "a stolen key can still sign" in status
+        assert group.sync().public_key() != stolen.public_key()
+        # Pebble lets only certbot's account revoke the imported key's certificate.
+        assert "certbot revoke" in renewer(group, "renewer", "run", code=6)
+    assert pebble.status(stolen.serial_number).items() >= {"Status": "Revoked", "Reason": 1}.items()
+    assert signing_versions(group) == 1
+    renewer(group, "renewer", "run")
+    assert "stolen-certificate" in renewer(group, "status", "--json")
+
+
+@only_kmsd
+def test_the_command_survives_a_restart_of_kmsd(group, pebble):
+    stolen, process = group.web.served(), waiting_rotation(group)
+    process.send_signal(signal.SIGSTOP)
+    group.kms.stop()
+    group.kms.start()
+    group.sync()
+    process.send_signal(signal.SIGCONT)
+    assert process.wait(PATIENCE) == 6 and "the old key is revoked" in process.stderr.read()
+    assert pebble.status(stolen.serial_number)["Status"] == "Revoked"
+
+
+def test_an_upstreams_key_is_not_deleted(group):
+    web = group.web
+    group.admin("key", "generate", "client", "--type=ec", "--group", group.name)
+    reference = web.root / "client.key"
+    group.admin("key", "reference", "client", "--output", reference)
+    upstream = web.root / "sites/upstream"
+    upstream.write_text(f"proxy_ssl_certificate_key {reference};")
+    web("sync")
+    assert "still use" in group.admin("key", "delete", "client", "--yes", code=1)
+    upstream.unlink()
+    web("sync")
+    group.admin("key", "delete", "client", "--yes")
+
+
+@only_kmsd
+def test_a_served_chain_is_not_deleted(group):
+    assert "still use" in group.admin("key", "delete", f"{KEY}-cert", "--yes", code=1)
+
+
+@only_kmsd
+def test_each_revocation_says_that_a_restore_undoes_it(group, tmp_path):
+    run(group.binaries.kmsd, "backup", "--data", group.kms.data, tmp_path / "backup")
+    password = written(tmp_path / "password", b"a password of enough length")
+    group.admin("app", "create", "other", "--group", group.name)
+    group.admin("user", "create", "alice@example.com", "--role=administrator", "--password-file", password)
+    for command in (
+        ("app", "reset-key", "other"),
+        ("app", "update", "other", "--disable-login"),
+        ("app", "delete", "other", "--yes"),
+        ("user", "update", "alice@example.com", "--disable-login"),
+        ("user", "delete", "alice@example.com", "--yes"),
+        ("key", "disable", KEY),
+        ("server", "remove", group.web.name, "--yes"),
+        ("renewer", "remove", "--group", group.name, group.state, "--yes"),
+    ):
+        assert "a restore would undo this" in group.admin(*command), command
