@@ -13,6 +13,7 @@
 #include <openssl/async.h>
 
 #include "ngx_kms_handshake.h"
+#include "ngx_kms_log_mask.h"
 #include "ngx_kms_provider.h"
 #include "ngx_kms_quic.h"
 #include "ngx_kms_reload.h"
@@ -114,6 +115,7 @@ static ngx_int_t init_process(ngx_cycle_t *cycle) {
  * master process. The module has no settings, so any pointer serves as its configuration.
  */
 static void *create_conf(ngx_cycle_t *cycle) {
+    if (ngx_kms_log_mask_begin(cycle) != NGX_OK) return NULL;
     /* The search finds NGINX's library before the one that this module has brought. */
     unsigned long (*number)(void) = (unsigned long (*)(void))dlsym(RTLD_DEFAULT, "OpenSSL_version_num");
     unsigned long built = (unsigned long)OPENSSL_VERSION_NUMBER >> 28, used = number != NULL ? number() >> 28 : built;
@@ -126,6 +128,7 @@ static void *create_conf(ngx_cycle_t *cycle) {
 }
 
 static char *init_conf(ngx_cycle_t *cycle, void *conf) {
+    ngx_kms_log_mask_end();
     return ngx_kms_provider_check(cycle) == NGX_OK ? NGX_CONF_OK : NGX_CONF_ERROR;
 }
 

@@ -50,6 +50,12 @@ def test_a_mistake_keeps_its_explanation(nginx, kms, uri, words):
     assert words in output and kms.api_key not in output, output
 
 
+@pytest.mark.parametrize("key_id", ["pkcs11:object={};pin-value={}", "object={};pin-value={}", "label_{};pin-value={}"])
+def test_the_errors_of_nginx_itself_have_no_pin(nginx, kms, key_id):
+    output = check(nginx, key_id.format(P256_KEY, kms.api_key), 1, certificate=nginx.file_key()[1])
+    assert "pin-value=***" in output and kms.api_key[-20:] not in output, output
+
+
 def test_a_missing_api_key_keeps_its_explanation(nginx):
     remove_api_key(nginx)
     assert "there is no API key" in check(nginx, f"pkcs11:object={P256_KEY}", 1)
