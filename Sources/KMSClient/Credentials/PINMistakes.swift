@@ -29,6 +29,6 @@ package enum PINMistakes {
         guard let used = own.first, !own.contains(named) else { return nil }
         return
             "the PIN's file names the endpoint \(named), but only its api_key is read, and \(used) gets that API key;"
-            + " to use the whole file, set KMS_PKCS11_CONF to its path"
+            + " to use the whole file, set KMS_PKCS11_CONF to its path, and unset FORTANIX_API_ENDPOINT"
     }
 }

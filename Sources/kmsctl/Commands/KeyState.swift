@@ -76,11 +76,16 @@ extension KeyCommand {
         @OptionGroup var key: NamedKey
         @OptionGroup var prompt: Prompt
 
+        private static var engineWarning: String {
+            "warning: if NGINX names this key by `engine:pkcs11:`, it cannot start or reload until it has the new certificate"
+        }
+
         func run() throws {
             let (view, steps) = try key.options.withKeyManager { kms -> (KeyView, String?) in
                 try kms.refuseRenewerRecord(named: key.name)
                 if prompt.isShown {
                     let target = KeyTarget(id: try kms.key(key.name).keyID.text, name: key.name)
+                    Output.noteOnce(Self.engineWarning)
                     try prompt.confirm("Rotate", [target], in: kms)
                 }
                 let view = kms.viewWithSite(try kms.rotate(key: key.name))
@@ -93,9 +98,7 @@ extension KeyCommand {
                 steps
                     ?? "the new key needs its own certificate: run `kmsctl cert renew` or `kmsctl cert request`. An adopted site with renewal needs no further step"
             )
-            Output.note(
-                "warning: if NGINX names this key by `engine:pkcs11:`, it cannot start or reload until it has the new certificate"
-            )
+            Output.noteOnce(Self.engineWarning)
         }
     }
 
