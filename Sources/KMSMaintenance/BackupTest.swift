@@ -38,12 +38,27 @@ package struct BackupTest {
         var restoration = Restoration(of: file, to: DataDirectory(folder + "/data"), masterKey: masterKey)
         restoration.copiesMasterKey = false
         restoration.retentionProblem = retentionProblem
-        let restored = try restoration.run(progress: progress, tell: tell)
+        let restored: Restoration.Result
+        do {
+            restored = try restoration.run(progress: progress, tell: tell)
+        } catch let error as StartError where error.cause == .data {
+            // Status must not go on calling a damaged backup ok.
+            try? TestedMasterKey(in: live).forget()
+            throw error
+        }
         let standing = try standing(of: restored.masterKey)
         if standing == .current {
+            try requireCopyOutsideData()
             try TestedMasterKey(in: live).record(id: restored.masterKey.id(in: ProcessContext.get()))
         }
         return (restored, standing)
+    }
+
+    private func requireCopyOutsideData() throws(StartError) {
+        guard let path = masterKey.file, FileIdentity(of: Path.parent(of: path)) == FileIdentity(of: live.path) else {
+            return
+        }
+        throw StartError("\(path) is in the data directory, and would be lost with it; specify your copy", .usage)
     }
 
     /// A full disk would stop the live KMS from signing.

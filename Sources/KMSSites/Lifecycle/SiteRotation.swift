@@ -97,6 +97,18 @@ package final class SiteRotation {
     /// - Returns: the CSR, if the procedure has to wait for a CA without ACME.
     package func replaceCompromised(resumes: Bool) throws -> String? {
         try confirm(resumes: resumes)
+        do {
+            return try finishTheft()
+        } catch var failure as CommandFailure where [.unreachable, .unauthenticated].contains(failure.code) {
+            let rest =
+                isManual ? "Repeat this command." : "The renewer continues, and so does a repeat of this command."
+            failure.remedy = [failure.remedy, "The stolen key may still sign.", rest].compactMap(\.self).joined(
+                separator: " ")
+            throw failure
+        }
+    }
+
+    private func finishTheft() throws -> String? {
         try noteCopies()
         if case .certify = try advance(), let newest = run.facts.versions.last {
             guard !isManual else { return try fleet.signingRequest(for: site) }

@@ -32,7 +32,16 @@ package struct SiteWait {
         let deadline: Deadline = Deadline(milliseconds: Int(min(seconds, 7 * 86_400)) * 1_000)
         var shown: String?
         var pause: Int = 250
-        while let text = try pending() {
+        func poll() throws -> String? {
+            do {
+                return try pending()
+            } catch let failure as CommandFailure where failure.code == .unreachable && shown != nil && !deadline.isOver
+            {
+                // kmsd may be restarting.
+                return "for the KMS to respond again"
+            }
+        }
+        while let text = try poll() {
             if deadline.isOver { return text }
             if text != shown { Output.note("waiting \(text)") }
             shown = text

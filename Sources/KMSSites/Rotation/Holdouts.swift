@@ -42,7 +42,7 @@ package struct Holdouts: Equatable {
             return "Run `kmsctl nginx sync` on each. If one is gone, run `kmsctl server remove`."
         }
         return
-            "Replace the key in their other directives, such as proxy_ssl_certificate_key, and run `kmsctl nginx sync` there."
+            "Check their other directives, such as proxy_ssl_certificate_key: kmsctl cannot rule out a path with a variable. Then run `kmsctl nginx sync` there."
     }
 }
 

@@ -22,6 +22,7 @@ struct ServerList: ParsableCommand {
         let version: String?
         let last_report: String?
         let standing: FleetTable.Serving.Standing?
+        let predates_restore: Bool?
         let sites: FleetTable.Counts
         let not_after: String?
         let problem: String?
@@ -32,6 +33,7 @@ struct ServerList: ParsableCommand {
             version = server.version
             last_report = FleetText.time(server.last_report)
             standing = server.standing
+            predates_restore = server.predates_restore
             sites = server.sites
             not_after = FleetText.time(server.not_after)
             problem = server.problem ?? FleetRules.problems(of: server).first { $0.question == .failover }?.detail
@@ -96,7 +98,8 @@ struct ServerList: ParsableCommand {
             if row.hosts.isEmpty { table.add(known + [String?](repeating: nil, count: 5)) }
             for host in row.hosts {
                 let report: [String?] = [
-                    host.host, host.last_report, host.standing?.rawValue, FleetText.day(host.not_after),
+                    host.host, host.last_report, host.predates_restore == true ? "unknown" : host.standing?.rawValue,
+                    FleetText.day(host.not_after),
                     FleetText.summary(host.sites),
                 ]
                 table.add(known + report)

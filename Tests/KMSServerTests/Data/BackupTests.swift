@@ -237,6 +237,11 @@ struct BackupTests {
             #expect(try test(with: stage.folder["copy"].write(#require(live.files["master.key"].content))) == .current)
             #expect(try await !stage.status().contains("untested_master_key"))
             #expect(stage.folder.names == ["backup", "copy"])
+            let inside = try live.files["copy"].write(#require(live.files["master.key"].content))
+            expectFailure(.usage, "in the data directory") { try test(with: inside) }
+            try stage.backup.write(#require(stage.backup.content).prefix(10_000))
+            #expect(throws: StartError.self) { try test(with: stage.folder["copy"]) }
+            #expect(try await stage.status().contains("untested_master_key"))
         }
     }
 

@@ -106,6 +106,7 @@ def test_the_first_renewal_replaces_an_imported_key(host):
     new = host.objects()[KEY]
     assert new["origin"] == "FortanixHSM" and "EXPORT" not in new["key_ops"]
     assert host.stored(KEY).public_key() != key.public_key()
+    host.renew()
     assert "deactivation_date" in host.kms.ask("GET", f"/crypto/v1/keys/{old['kid']}")
     host.site("renew", WWW)
     assert host.objects()[KEY]["kid"] == new["kid"]

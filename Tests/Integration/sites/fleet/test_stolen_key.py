@@ -1,6 +1,5 @@
 """The timers finish an interrupted `site rotate --compromised`, and no deletion overlooks a use of a key."""
 
-import signal
 import subprocess
 from types import SimpleNamespace
 
@@ -97,11 +96,10 @@ def test_the_timers_finish_a_killed_command(group, pebble):
 @only_kmsd
 def test_the_command_survives_a_restart_of_kmsd(group, pebble):
     stolen, process = group.web.served(), waiting_rotation(group)
-    process.send_signal(signal.SIGSTOP)
     group.kms.stop()
+    assert any("for the KMS" in line for line in process.stderr)
     group.kms.start()
     group.sync()
-    process.send_signal(signal.SIGCONT)
     assert process.wait(PATIENCE) == 6 and "the old key is revoked" in process.stderr.read()
     assert pebble.status(stolen.serial_number)["Status"] == "Revoked"
 
@@ -115,6 +113,9 @@ def test_an_upstreams_key_is_not_deleted(group):
     upstream.write_text(f"proxy_ssl_certificate_key {reference};")
     web("sync")
     assert "still use" in group.admin("key", "delete", "client", "--yes", code=1)
+    if not isinstance(group.kms, TransitAdmin):
+        assert web.name in group.admin("key", "delete", "client", "--after=1d", "--yes")
+        group.admin("key", "restore", "client")
     upstream.unlink()
     web("sync")
     group.admin("key", "delete", "client", "--yes")
@@ -123,6 +124,17 @@ def test_an_upstreams_key_is_not_deleted(group):
 @only_kmsd
 def test_a_served_chain_is_not_deleted(group):
     assert "still use" in group.admin("key", "delete", f"{KEY}-cert", "--yes", code=1)
+
+
+@only_kmsd
+def test_a_restored_kms_knows_nothing_of_its_servers(group):
+    group.kms.stop()
+    group.web.back_up_kms()
+    group.web.restore_kms()
+    lists = [("server", "list", group.web.name), ("site", "list"), ("status",)]
+    assert all("unknown" in output_of(group.kms.run_kmsctl(*words, check=False)) for words in lists)
+    group.sync()
+    assert not any("unknown" in group.admin(*words) for words in lists[:2])
 
 
 @only_kmsd

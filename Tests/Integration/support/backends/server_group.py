@@ -37,7 +37,8 @@ class ServerGroup(ExitStack):
         """Returns the thumbprint."""
         account = ("--acme-email=admin@example.com", f"--acme-server={self.directory}")
         place = (f"--group={self.name}", f"--http-port={self.pebble.challenge_port}", self.state, "--no-timer")
-        return json.loads(self.admin("renewer", "setup", "--json", *account, *place, *options))["thumbprint"]
+        result = self.kms.run_kmsctl("renewer", "setup", "--json", *account, *place, *options, **self.trust)
+        return json.loads(result.stdout)["thumbprint"]
 
     def renew(self, code: int = 0) -> str:
         return self.admin("renewer", "run", self.state, "--site", HOST, "--force", code=code)
