@@ -208,4 +208,11 @@ def thread_sanitized(root, binaries, site, tmp_path) -> dict[str, str]:
     site.use(compile_provider(root, tmp_path, "-fsanitize=thread", "--param=tsan-instrument-func-entry-exit=0"))
     jumps = tmp_path / "jumps.so"
     run("cc", "-Wall", "-Wextra", "-Werror", "-fPIC", "-shared", "-o", jumps, Path(__file__).with_name("job_jumps.c"))
-    return {"LD_PRELOAD": f"{jumps} {runtime('libtsan.so')}", "KMS_PKCS11_MODULE": str(binaries.module)}
+    # Swift's runtime locks a new cache entry under the cache's lock, before any other thread can see that entry.
+    suppressions = tmp_path / "suppressions"
+    suppressions.write_text("deadlock:swift::VariadicMetadataCacheEntryBase\n")
+    return {
+        "LD_PRELOAD": f"{jumps} {runtime('libtsan.so')}",
+        "KMS_PKCS11_MODULE": str(binaries.module),
+        "TSAN_OPTIONS": f"suppressions={suppressions}",
+    }
