@@ -43,7 +43,9 @@ package enum Distribution {
 
     package var legoRemedy: String {
         switch self {
-        case .debian, .debianDerivative: "Install it: `apt install lego`."
+        case .debian: "Install it: `apt install lego`."
+        case .debianDerivative:
+            "Run `apt install lego`. On Ubuntu 22.04, install lego's own release in /usr/local/bin instead."
         case .redHat, .other: "Install lego's own release in /usr/local/bin."
         }
     }

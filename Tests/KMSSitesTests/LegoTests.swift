@@ -32,11 +32,13 @@ struct LegoTests {
         try folder.install(script, as: "lego")
     }
 
-    private func lego(_ options: String = "--http", version: Int = 4, prints output: String = "", status: Int = 0)
+    private func lego(
+        _ options: String = "--http", version: Int = 4, minor: Int = 9, prints output: String = "", status: Int = 0
+    )
         throws -> Lego
     {
         let variables = [
-            "PATH": folder.path, "LEGO_TEST_VERSION": "\(version).0.0", "LEGO_TEST_OUTPUT": output,
+            "PATH": folder.path, "LEGO_TEST_VERSION": "\(version).\(minor).0", "LEGO_TEST_OUTPUT": output,
             "LEGO_TEST_STATUS": "\(status)", "FORTANIX_API_KEY": "a", "KMSCTL_PASSWORD": "a", "VAULT_TOKEN": "a",
             "AWS_SECRET_ACCESS_KEY": "a", "ZONE_TOKEN": "a",
         ]
@@ -86,6 +88,26 @@ struct LegoTests {
             failureMessage { try order(with: lego(prints: error + "rateLimited :: wait", status: 1)) }.contains(
                 "rate limit is reached"))
         #expect(failureMessage { try order(with: lego(version: 6)) }.hasSuffix("is not supported"))
+    }
+
+    @Test(arguments: [(4, 1, false), (4, 5, true), (5, 2, false), (5, 3, true)])
+    func aLegoThatCannotTestFailsTheSetupButStillRenews(major: Int, minor: Int, canTest: Bool) throws {
+        let client = try lego(version: major, minor: minor)
+        #expect(failureMessage { try client.checkInstallation() }.contains("too old") == !canTest)
+        #expect(try order(with: client) == .complete)
+    }
+
+    @Test(arguments: ["/sbin:/bin:/usr/sbin:/usr/bin", "/usr/bin:/bin", "/own:/usr/bin:/usr/local/bin"])
+    func legoIsSearchedAsATimerWould(path: String) throws {
+        let folders = try LegoOptions([], variables: ["PATH": path]).searchPath.split(separator: ":")
+        #expect(folders.filter { ["/usr/local/bin", "/usr/bin"].contains($0) } == ["/usr/local/bin", "/usr/bin"])
+        #expect((folders.first == "/own") == path.hasPrefix("/own"))
+    }
+
+    @Test func theQuotingOfLego5IsNoPartOfTheCAsError() throws {
+        let line = #"level=ERROR msg=Error error="[a.test: urn:ietf:params:acme:error:dns :: no record]""#
+        let message = failureMessage { try order(with: lego(version: 5, prints: line, status: 1)) }
+        #expect(message.contains(": no record; "), "\(message)")
     }
 
     @Test(arguments: [("unauthorized", true), ("serverInternal", false), ("rateLimited", false)])

@@ -9,7 +9,7 @@ import KMSSupport
 import KMSTransport
 import OpenSSLCrypto
 
-/// The ACME client lego, version 4 or 5. It sees only the CSR.
+/// The ACME client lego, version 4.5 to 4.x, or 5.3 and later. It sees only the CSR.
 ///
 /// Each call runs in an empty directory with a link to the accounts. So lego never finds an old certificate or a
 /// configuration file, and never overwrites a certificate of the operator's.
@@ -60,12 +60,22 @@ package final class Lego: ACMEClient {
                 if lstat(path, &status) == 0, status.st_size == 0 { rename(path, path + ".empty") }
             }
         }
-        try checkInstallation()
+        // An older lego can still renew, and nothing is gained if the certificate expires.
+        try checkInstallation(isForTests: options.has(Self.deactivationOption))
     }
 
     /// Whether lego runs, and can read its accounts. This changes nothing.
-    package func checkInstallation() throws {
-        version = try installedVersion()
+    ///
+    /// - Parameter isForTests: whether lego must be able to place a test order.
+    package func checkInstallation(isForTests: Bool = true) throws {
+        let installed = try installedVersion()
+        version = installed.major
+        if isForTests, try !deactivatesValidations(installed) {
+            throw CommandFailure(
+                .issuance,
+                "the installed lego is too old to test a renewal: kmsctl needs 4.5 or later, and of lego 5 at least 5.3",
+                remedy: "Install lego's own release in /usr/local/bin.")
+        }
         for account in accounts.folders {
             // lego 5 would replace the registration, and the old account could no longer revoke its certificates.
             if version == 5, LegoAccounts.keys(in: account).isEmpty, !LegoAccounts.keys(in: account + "/keys").isEmpty {
@@ -74,6 +84,16 @@ package final class Lego: ACMEClient {
                     remedy: "Run: lego migrate --account-only --path \(state.shellWord)")
             }
         }
+    }
+
+    static var deactivationOption: String { "always-deactivate-authorizations" }
+
+    /// lego 5.0 to 5.2 accept the option, and ignore it.
+    private func deactivatesValidations(_ installed: (major: Int, minor: Int?)) throws -> Bool {
+        guard let minor = installed.minor else {
+            return try capture("run", "--help").output.contains("--" + Self.deactivationOption)
+        }
+        return installed.major == 5 ? minor >= 3 : installed.major == 4 && minor >= 5
     }
 
     /// Whether the installed lego has `--profile`, which 4.9 lacks.
@@ -117,11 +137,13 @@ package final class Lego: ACMEClient {
 
     /// The URL of the account, which is registered if the CA does not know it.
     ///
-    /// lego 4 has no command for that. So this starts an order, which ends at its missing CSR.
+    /// lego 4 has no command for that. So this starts an order, which ends at its missing CSR. Without a name for the
+    /// certificate, lego 5 would read the CSR before it registers.
     func accountURL(in directory: String) throws -> String {
         let directory = Target.absolute(directory)
+        let name = version < 5 ? [] : ["--cert.name", "account"]
         let outcome = try run(in: directory, registers: true) {
-            $0.run(version: version, own: ["--path", directory, "--csr", directory + "/missing.csr"])
+            $0.run(version: version, own: ["--path", directory, "--csr", directory + "/missing.csr"] + name)
         }
         if let url = outcome.accountURL { return url }
         throw try failure(of: outcome, result: "the account at \(server) is unknown", hint: nil)
@@ -179,9 +201,16 @@ package final class Lego: ACMEClient {
             }
             Output.note("warning: lego uses its own ACME account, because the imported one is lost (\(cause))")
         }
-        return try accounts.withStore(for: options, in: directory) {
-            try spawn(arguments(options), options, in: directory)
+        func withOwnAccount() throws -> Outcome {
+            try accounts.withStore(for: options, in: directory) {
+                try spawn(arguments(options), options, in: directory)
+            }
         }
+        let outcome = try withOwnAccount()
+        guard registers, outcome.failure != nil, outcome.log.problem?.type == "accountDoesNotExist",
+            try accounts.discardUnregistered(for: options)
+        else { return outcome }
+        return try withOwnAccount()
     }
 
     /// lego 4 registers a key that it finds without an account file. lego 5 would replace that key, so it registers a
@@ -341,7 +370,7 @@ package final class Lego: ACMEClient {
     private func capture(_ arguments: String...) throws -> (output: String, failure: Subprocess.Failure?) {
         let parent: String? = options.requiresImportedAccount ? Path.parent(of: state) : nil
         // setpriv would hide that lego is missing.
-        let isInstalled = !Subprocess.programs(named: "lego", in: options.variable("PATH") ?? "/usr/bin").isEmpty
+        let isInstalled = !Subprocess.programs(named: "lego", in: options.searchPath).isEmpty
         let prefix = isInstalled ? user?.prefix : nil
         // Even for its help, lego creates a folder in the working directory, and fails if it cannot.
         var variables = options.environment.variables
@@ -351,7 +380,7 @@ package final class Lego: ACMEClient {
         }
     }
 
-    private func installedVersion() throws -> Int {
+    private func installedVersion() throws -> (major: Int, minor: Int?) {
         let (text, failure) = try capture("--version")
         if let failure, !failure.hasStarted {
             throw CommandFailure(.issuance, "lego \(failure.reason)", remedy: Distribution.current.legoRemedy)
@@ -360,12 +389,12 @@ package final class Lego: ACMEClient {
         guard name.contains("."), let major = Int(name.trimmingPrefix("v").prefix { $0 != "." }), major > 0 else {
             // Debian's build calls its version "dev". Only lego 5 has the command `migrate`.
             let help = try capture("--help").output
-            return help.split(whereSeparator: \.isWhitespace).contains("migrate") ? 5 : 4
+            return help.split(whereSeparator: \.isWhitespace).contains("migrate") ? (5, nil) : (4, nil)
         }
         guard major <= 5 else {
             throw CommandFailure(
                 .issuance, "lego \(name) is not supported", remedy: "Install lego 4 or 5, or upgrade kmsctl.")
         }
-        return major
+        return (major, name.split(separator: ".").dropFirst().first.flatMap { Int($0) })
     }
 }

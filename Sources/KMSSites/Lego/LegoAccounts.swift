@@ -57,6 +57,15 @@ struct LegoAccounts {
         try options.accountFolder.map { try "\(store(for: options))/\($0)" }
     }
 
+    /// lego 5 saves an account before it registers it, and later only looks it up. Returns whether there was such a one.
+    func discardUnregistered(for options: LegoOptions) throws -> Bool {
+        guard let folder = try folder(for: options), let file = try? GivenFile(path: folder + "/account.json"),
+            let account = try? JSONDecoder().decode(AccountFile.self, from: Data(file.bytes)),
+            account.registration?.uri ?? account.registration?.accountURL ?? "" == ""
+        else { return false }
+        return (Self.keys(in: folder) + [folder + "/account.json"]).allSatisfy { unlink($0) == 0 }
+    }
+
     /// Runs `body` while `directory/accounts` leads to the store for these options.
     func withStore<Value>(for options: LegoOptions, in directory: String, _ body: () throws -> Value) throws -> Value {
         let store = try store(for: options)

@@ -137,8 +137,14 @@ final class LegoLog {
     private static func problem(in line: String) -> Problem? {
         guard let rest = line.text(after: "urn:ietf:params:acme:error:") else { return nil }
         let type = rest.prefix { $0.isASCII && $0.isLetter }.prefix(50)
-        let detail =
+        var detail =
             rest.text(after: "\", Detail:\"")?.split(separator: "\", HTTPStatus:").first ?? rest.text(after: " :: ")
+        // lego 5 quotes the whole error, and puts each name's part in brackets.
+        if line.contains(" error=\""), var quoted = detail, quoted.hasSuffix("\"") {
+            quoted.removeLast()
+            if quoted.hasSuffix("]") { quoted.removeLast() }
+            detail = quoted.replacing("\\\"", with: "\"")
+        }
         let bounded = String(decoding: (detail ?? "").utf8.prefix(maxDetailBytes), as: UTF8.self)
         return Problem(type: String(type), detail: Output.printable(bounded))
     }

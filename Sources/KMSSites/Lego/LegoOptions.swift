@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
 import CommandSupport
+import FoundationEssentials
 
 /// The options after `--`, in the spelling of lego 4 or 5.
 package struct LegoOptions {
@@ -138,7 +139,17 @@ package struct LegoOptions {
     var environment: ChildEnvironment {
         let provider = provider ?? value(of: "http.s3-bucket").map { _ in "s3" }
         let all = ChildEnvironment.lego(provider: provider, runsScript: provider == "exec" || hasHook)
-        return all.selecting(from: variables)
+        var source = variables ?? ProcessInfo.processInfo.environment
+        source["PATH"] = searchPath
+        return all.selecting(from: source)
+    }
+
+    /// The caller's PATH, with the system's folders as a timer has them. sudo and cron omit /usr/local/bin.
+    package var searchPath: String {
+        let ofTimer = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"]
+        var folders = (variable("PATH") ?? "/usr/bin").split(separator: ":").map(String.init)
+        if let first = folders.firstIndex(where: ofTimer.contains) { folders.insert(contentsOf: ofTimer, at: first) }
+        return folders.unique.joined(separator: ":")
     }
 
     /// Returns nil if it is unset or empty.
@@ -153,7 +164,7 @@ package struct LegoOptions {
     package var forDryRun: LegoOptions {
         var copy = self
         copy.options.removeAll { ["run-hook", "deploy-hook"].contains($0.name) }
-        copy.setDefault("always-deactivate-authorizations", "true")
+        copy.setDefault(Lego.deactivationOption, "true")
         if server == Self.letsEncrypt {
             copy.set(server: Self.letsEncryptStaging)
             if !requiresImportedAccount { copy.importedAccount = nil }

@@ -4,6 +4,7 @@ The rules follow lego's migration guide and its source in cmd/. Usage: lego5.py 
 """
 
 import argparse
+import json
 import os
 import shutil
 import subprocess
@@ -31,7 +32,7 @@ def parse() -> dict:
     root = argparse.ArgumentParser(allow_abbrev=False)
     root.add_argument("--version", action="version", version=f"lego version {VERSION} linux/amd64")
     commands = root.add_subparsers(dest="command", required=True)
-    command(commands, "run", [*ACCOUNT, "--csr", *ORDER], ["--accept-tos", "--http", "--eab"])
+    command(commands, "run", [*ACCOUNT, "--csr", "--cert.name", "--dns", *ORDER], ["--accept-tos", "--http", "--eab"])
     command(commands, "migrate", ["--path"], ["--account-only"])
     accounts = commands.add_parser("accounts").add_subparsers(dest="action", required=True)
     command(accounts, "register", ACCOUNT, ["--accept-tos", "--eab"])
@@ -71,6 +72,21 @@ def change_account(given: dict, path: Path) -> int:
     return 0 if (keys.parent / "account.json").exists() else 1
 
 
+def challenge(given: dict) -> list[str]:
+    if given["dns"]:
+        return ["--dns", given["dns"]]
+    assert given["http"]
+    webroot = ["--http.webroot", given["http.webroot"]] if given["http.webroot"] else []
+    return ["--http", "--http.port", given["http.address"] or ":80", *webroot]
+
+
+def save_unregistered_accounts(path: Path):
+    """lego 5 saves an account before it registers it. Later runs only look its key up, as lego 4 does."""
+    for key in path.glob("accounts/*/*/*.key"):
+        if not key.with_name("account.json").exists():
+            key.with_name("account.json").write_text(json.dumps({"email": key.stem}))
+
+
 def main():
     given = parse()
     path = Path(given["path"])
@@ -83,9 +99,11 @@ def main():
     assert not list(path.glob("accounts/*/*/keys")), "lego 5 would replace this account's key"
     if given["command"] == "run":
         assert not list(path.glob("certificates/*.json")), "lego 5 would take its renewal path"
-        assert given["accept_tos"] and given["http"]
-        place = ["--http.port", given["http.address"] or ":80", "--http.webroot", given["http.webroot"]]
-        words = ["--accept-tos", "--csr", given["csr"], "--http", *place[: 4 if given["http.webroot"] else 2], "run"]
+        # Without a name, it takes the certificate's name from the CSR, before it has an account.
+        if not given["cert.name"] and not Path(given["csr"]).exists():
+            return f"could not read CSR file {given['csr']}"
+        assert given["accept_tos"]
+        words = ["--accept-tos", "--csr", given["csr"], *challenge(given), "run"]
         words.append(f"--always-deactivate-authorizations={given['always_deactivate_authorizations'] or 'false'}")
     elif Path(os.environ.get("LEGO_CONFIG", ".lego.yml")).exists():
         # It revokes only certificates of its configuration file, and succeeds if that has none.
@@ -102,6 +120,7 @@ def main():
             [LEGO4, "--path", folder, "--server", given["server"], "--email", given["email"], "--eab=false", *words]
         )
         migrate(Path(folder))
+        save_unregistered_accounts(Path(folder))
         shutil.copytree(folder, path, dirs_exist_ok=True)
     return code
 

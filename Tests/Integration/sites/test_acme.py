@@ -48,6 +48,14 @@ def test_renew_and_revoke(site, version):
     assert "is revoked" in site.store(pem(first), "--state", site.folder / "acme", code=1)
 
 
+def test_a_failed_first_order_does_not_spoil_the_account_of_lego_5(site):
+    use_lego(site, "5.3.1")
+    challenge, site.challenge = site.challenge, ["--dns", "exec"]
+    assert "EXEC_PATH" in site.renew(code=6)
+    site.challenge = challenge
+    assert "renewed" in site.renew("--force")
+
+
 def test_an_upgrade_of_lego_keeps_the_account(site):
     site.renew()
     key = site.admin.public_key(site.key)

@@ -40,7 +40,7 @@ class LetsEncrypt(Relay):
         return status, headers, body
 
 
-@pytest.mark.parametrize("lego", ["debian", "newest", "5.0.0"])
+@pytest.mark.parametrize("lego", ["debian", "newest", "5.3.1"])
 def test_the_printed_records_permit_orders_and_tests(binaries, pebble, tmp_path, lego):
     with (
         Pebble(tmp_path / "staging", pebble.challenge_port) as second,

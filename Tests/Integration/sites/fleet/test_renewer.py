@@ -58,6 +58,13 @@ def test_setup_checks_before_it_changes_anything(host, tmp_path):
     host.to_ca.is_cut = False
     path, host.env["PATH"] = host.env["PATH"], str(tmp_path)
     assert "apt install lego" in host.setup(code=6)
+    # Ubuntu 22.04's lego 4.1 lacks this option, and lego 5.2 ignores it.
+    without_option = f'without() {{ {lego_command("debian")} "$@" | grep -v always-deactivate; }}; without'
+    for name, command in (("4.1", without_option), ("5.2", lego_command("5.2.0"))):
+        (tmp_path / name).mkdir()
+        host.env["PATH"] = path
+        install_lego(tmp_path / name, host.env, command)
+        assert "lego's own release" in host.setup(code=6)
     host.env["PATH"] = path
     with_timer = ["renewer", "setup", "--group", "web", "--state", host.state]
     assert "--acme-email" in host(*with_timer, code=2)
@@ -240,7 +247,7 @@ def test_dns_credentials_per_site(host):
     assert names_of(host.stored("wild-example-com")) == {"*.wild.example.com"}
 
 
-@pytest.mark.parametrize("version", ["newest", "5.0.4"])
+@pytest.mark.parametrize("version", ["newest", "5.3.1"])
 def test_other_legos_register_the_same_account(host, version):
     install_lego(host.folder, host.env, lego_command(version))
     host.setup()
