@@ -89,8 +89,10 @@ struct FoldedKey: Sendable {
                 continue
             }
             keys[owner].certificates += chain.versions
-            let best: Int64 = latest[fingerprint]?.ends ?? .min
-            if leaf.isEnabled, let ends = leaf.ends, ends > best { latest[fingerprint] = leaf }
+            // Servers follow only the chain that is named after the key.
+            let ownName = keys[owner].current.name + "-cert"
+            guard leaf.isEnabled, let ends = leaf.ends, latest[fingerprint]?.name != ownName else { continue }
+            if leaf.name == ownName || ends > latest[fingerprint]?.ends ?? .min { latest[fingerprint] = leaf }
         }
         for index in keys.indices {
             for version in keys[index].versions {

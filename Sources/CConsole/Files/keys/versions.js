@@ -48,7 +48,7 @@ export const foldedKeys = (ids) => withIds("/crypto/v1/keys", "kid", ids, { show
 
 /**
  * All versions and certificates of the key that an object belongs to, the newest first.
- * @param {SecurityObject} object
+ * @param {{ kid: string }} object
  */
 export async function family({ kid }) {
   const folded = (await foldedKeys([kid])).at(0)?.folded;

@@ -5,7 +5,7 @@ import { totals } from "../audit/totals.js";
 import { time, when } from "../dates.js";
 import { h, put } from "../dom.js";
 import { exportMenu } from "../export.js";
-import { objectsWithIds, versionName } from "../keys/versions.js";
+import { family, objectsWithIds, versionDate, versionName } from "../keys/versions.js";
 import { liveLog } from "../live.js";
 import { outcome, search, told } from "../log.js";
 import { field, heading, later, name, notify, panel, select, view } from "../parts.js";
@@ -35,6 +35,17 @@ export async function latest(query, none) {
   const approvers = hits.flatMap(({ _source: { message } }) => [...message.matchAll(/\{(user|app) '([\da-f-]{36})'/g)]);
   return h("div", {}, records(hits, archived ?? none, await namesOf(approvers.map(([, kind, id]) => ({ [kind]: id })))),
     hits.length > 0 && archived && h("p", { class: "quiet" }, archived));
+}
+
+/**
+ * Names the versions of a key whose events a view of one version lacks; false if there are none.
+ * @param {string} id
+ */
+export async function omittedVersions(id) {
+  const others = (await family({ kid: id })).versions.filter(({ kid }) => kid !== id);
+  const isVersion = (await objectsWithIds([id])).some((object) => object.obj_type !== "CERTIFICATE");
+  const links = others.flatMap((one) => [" ", h("a", { href: `#/audit?object=${one.kid}` }, versionDate(one))]);
+  return isVersion && others.length > 0 && h("p", { class: "quiet omitted" }, "This omits the key's other versions:", ...links);
 }
 
 /** What stands in the address, and what it means to the API. */
@@ -124,11 +135,12 @@ export async function audit(place) {
   const who = filter("actor", "All actors", actor ? [[actor, "…"]] : []);
   const filters = [who,
     filter("what", "All events", [["use", "Key operations"], ["change", "Administration"], ["login", "Sign-ins"], ["plugin", "Plugins"]]),
-    filter("outcome", "All outcomes", [["refused", "Denied"], ["error", "Errors"], ["ok", "Succeeded"]]),
+    filter("outcome", "All outcomes", [["refused", "Denied, and warnings"], ["error", "Errors"], ["ok", "Succeeded"]]),
     filter("time", "Any time", [["hour", "Last hour"], ["day", "Last 24 hours"], ["week", "Last 7 days"], ["month", "Last 30 days"],
       ["custom", "Custom range"]])];
   const range = h("div", { class: "toolbar" });
   const summary = h("div");
+  const omitted = h("div");
   const folding = h("input", { type: "checkbox", checked: !place.query.has("fold"), change() {
     place.note({ fold: folding.checked ? null : "off" });
     log.reload();
@@ -152,6 +164,7 @@ export async function audit(place) {
     // A new custom range starts as the last 24 hours.
     if ("time" in changes) place.note({ from: changes.time === "custom" ? String(Math.floor(Date.now() / 60_000) * 60 - seconds.day) : null, to: null });
     place.note(changes);
+    if ("object" in changes) put(omitted);
     if ("time" in changes) showRange();
     showTotals();
     return log.reload();
@@ -187,6 +200,7 @@ export async function audit(place) {
       change({ object: null });
       who.focus();
     } }, "Show all objects"));
+    omittedVersions(object).then((found) => put(omitted, found), (error) => notify(error.message, "bad"));
     subject(object).then((found) => put(title, name(found)), (error) => notify(error.message, "bad"));
   }
 
@@ -202,5 +216,5 @@ export async function audit(place) {
     ["time", "outcome", "action_type", "actor_type", "actor", "actor_id", "message", "object_id", "group_ids", "client_ip", "id"], () => all(place.query))),
     h("div", { class: "toolbar filters", role: "search" }, ...filters, h("label", { class: "check" }, folding, "Fold repeats"),
       h("label", { class: "check", title: "Uses of keys, apps' sign-ins and failed sign-ins" }, hiding, "Hide routine"), about),
-    range, summary, log.element);
+    range, omitted, summary, log.element);
 }

@@ -19,7 +19,7 @@ import { family, isOlder, isUsable, keyName, otherVersions, versionDate, version
 import { backTo, badge, banner, facts, heading, later, name, panel, reloadPage, view } from "../parts.js";
 import { mayChange } from "../session.js";
 import { rows } from "../table.js";
-import { latest } from "./audit.js";
+import { latest, omittedVersions } from "./audit.js";
 import { isKeyPair, kind, state } from "./keys.js";
 
 /** @typedef {import("./keys.js").SecurityObject} SecurityObject */
@@ -138,7 +138,7 @@ export async function key({ id, query, note }) {
       panel("Details", later(async () => details(await ask("GET", path), site), "lines"), h("div", { class: "actions" }, publicPart(object),
         actionButton(canCertify && { title: "Create CSR", act: () => createCSR(object) }, { class: "small" }),
         actionButton(canCertify && { title: "Import certificate", act: () => importCertificate(object) }, { class: "small" }))),
-      panel("Usage", use(`${id}/key`, "Usage of this key"))),
+      panel("Usage", use(`${id}/key`, "Usage of this key"), later(() => omittedVersions(id), "optional"))),
     later(() => history(object, site), "optional"),
     object.state !== "Destroyed" && later(() => tokenPanel(object), "optional"),
     nginx,

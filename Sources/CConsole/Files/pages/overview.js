@@ -8,7 +8,7 @@ import { h } from "../dom.js";
 import { awaitsCertificate, siteAddress, siteExpiry, siteTitle } from "../fleet/reports.js";
 import { findings, severityOf, watchFleet, withCode } from "../fleet/trouble.js";
 import { foldedKeys, keyName, versionName } from "../keys/versions.js";
-import { search } from "../log.js";
+import { isBad, search } from "../log.js";
 import { badge, banner, emptyPage, heading, later, name, panel, view } from "../parts.js";
 import { namesOf } from "../people.js";
 import { user } from "../session.js";
@@ -103,7 +103,9 @@ function nextToEnd(objects, fleet) {
 }
 
 async function refused() {
-  const { hits: some, archived } = await search({ severity: "WARNING", size: 5, range_from: Math.floor(Date.now() / 1000) - 86_400 });
+  const { hits, archived } = await search({ severity: "WARNING", size: 100, range_from: Math.floor(Date.now() / 1000) - 86_400 });
+  // A restore and a scheduled deletion are warnings too.
+  const some = hits.filter(({ _source: record }) => isBad(record)).slice(0, 5);
   // Most messages begin with whoever did it.
   const actors = some.filter(({ _source: { message } }) => !beginsWithActor.test(message))
     .map(({ _source: { actor_type: type, actor_id: id } }) => ({ [type === "App" ? "app" : "user"]: id ?? undefined }));

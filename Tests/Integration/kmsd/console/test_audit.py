@@ -79,7 +79,7 @@ def test_a_refusal_says_what_is_missing(visitor, kms, person):
     assert person.is_refused("POST", "/sys/v1/groups", {"name": "x"})
     visitor.go("audit", "Audit Log")
     page = visitor.page
-    page.get_by_label("All outcomes").select_option("Denied")
+    page.get_by_label("All outcomes").select_option("Denied, and warnings")
     row = rows(page).filter(has_text=person.email).first
     expect(row).to_contain_text(f"User “{person.email}” was not allowed to create a group")
     expect(row.locator("strong")).to_have_text("It needs an administrator of the account")

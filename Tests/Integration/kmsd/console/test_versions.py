@@ -79,6 +79,7 @@ def test_one_row_with_versions_and_certificates(visitor, kms):
     versions = page.get_by_role("region", name="Key versions")
     expect(versions.locator("tbody tr")).to_have_count(3)
     expect(page.get_by_role("region", name="Certificates").locator("tbody tr")).to_have_count(3)
+    expect(page.locator("p.omitted a")).to_have_count(2)
     visitor.inspect("key")
     versions.get_by_role("link").last.click()
     expect(page.locator("main header")).to_contain_text("Older version")
