@@ -68,10 +68,12 @@ package enum KeyFileInput {
         }
     }
 
-    /// Says what stays behind when one certificate of several is imported.
-    package static func noteOthers(than certificate: [UInt8], in file: KeyFile, _ path: String) {
-        let count = file.certificates.count - 1
-        guard count > 0 else { return }
+    /// Says what stays behind when a chain is imported. The chain's root is never stored, and never missed.
+    package static func noteOthers(than chain: [[UInt8]], in file: KeyFile, _ path: String) {
+        func parsed(_ der: [UInt8]) -> Certificate? { try? Certificate(der: der, in: ToolContext.get()) }
+        let root = chain.last.flatMap(parsed)?.issuer
+        let count = file.certificates.count { !chain.contains($0) && parsed($0)?.subject != root }
+        guard count > 0, let certificate = chain.first else { return }
         let subject =
             CertificateFacts(der: certificate).flatMap { $0.subject.isEmpty ? nil : $0.subject } ?? "the server"
         Output.note(

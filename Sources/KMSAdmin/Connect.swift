@@ -9,8 +9,8 @@ extension Target {
 }
 
 extension ConnectionOptions {
-    package func connect(for purpose: TargetResolver.Purpose) throws -> any KeyManager {
-        try target(for: purpose).connect(self)
+    package func connect(for need: Need) throws -> any KeyManager {
+        try target(for: need).connect(self)
     }
 
     /// These options for one of the module's slots. Without --slot, the first slot's variables apply, as in the module.
@@ -20,8 +20,10 @@ extension ConnectionOptions {
         return options
     }
 
-    package func withKeyManager<Result>(_ body: (any KeyManager) throws -> Result) throws -> Result {
-        try connect(for: .keys).closing(body)
+    package func withKeyManager<Result>(_ effect: Need.Effect, _ body: (any KeyManager) throws -> Result) throws
+        -> Result
+    {
+        try connect(for: .keys(effect)).closing(body)
     }
 }
 

@@ -53,7 +53,8 @@ extension Diagnosis {
         }
         targets = plan.targets
         if hasScratch {
-            scratchSlot = targets.count == 1 ? targets.first?.slot.label : (try? options.target(for: .keys))?.slot.label
+            scratchSlot =
+                targets.count == 1 ? targets.first?.slot.label : (try? options.target(for: .keys(.read)))?.slot.label
         }
         for warning in plan.warnings {
             warn(.configuration, slot: nil, subject: warning.variable, warning.detail, remedy: warning.remedy)

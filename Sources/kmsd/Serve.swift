@@ -143,6 +143,9 @@ struct Serve: AsyncParsableCommand {
     private func show(_ settings: Settings) {
         for row in settings.rows {
             Output.line(row.value.map { "\(row.name) = \($0)  # \(row.origin)" } ?? "# \(row.name) is not set")
+            if row.name == "listen", row.origin == "default" {
+                Output.line("# Unless you set listen, kmsd.service listens on 0.0.0.0:8443 instead.")
+            }
         }
     }
 }

@@ -42,7 +42,7 @@ final class RealKMS {
                 products.appending(path: "kmsctl"), words + connection, ["KMSCTL_SESSION": folder.path + "/session"])
         }
         return try ConnectionOptions.parse(connection + ["--api-key-file", folder.path + "/api-key"]).connect(
-            for: .keys)
+            for: .keys(.change))
     }
 
     func startOpenBao() throws -> any KeyManager {

@@ -14,6 +14,8 @@ package final class OtherKMS {
     package private(set) var backend: any Backend
     /// Whether it may create roles for other machines.
     let isAdministrator: Bool
+    /// The label under which programs find these keys.
+    private let tokenLabel: String
     private let isOnlyToken: Bool
     private let seconds: Int
     package var isShared: Bool = false
@@ -24,6 +26,7 @@ package final class OtherKMS {
 
     package init(_ target: Target, _ options: ConnectionOptions) throws {
         slot = target.slot
+        tokenLabel = target.tokens.first?.label ?? slot.label
         isOnlyToken = target.configuredSlotCount == 1
         seconds = options.timeout
         isAdministrator = target.isAdministrator
@@ -88,7 +91,7 @@ package final class OtherKMS {
     package func inventory() throws -> [Sobject] { try list(KeyQuery(), isQuiet: true).map { Sobject($0) } }
 
     package func view(_ key: Sobject) -> KeyView {
-        var view = KeyView(key, token: slot.label, isOnlyToken: isOnlyToken, group: slot.group)
+        var view = KeyView(key, token: tokenLabel, isOnlyToken: isOnlyToken, group: slot.group)
         view.algorithm = key.customMetadata?["algorithm"]
         // The service can give the label to a new key by itself.
         if hasVersionIDs, view.nginx != nil {
@@ -136,8 +139,12 @@ package final class OtherKMS {
         do {
             return try backend.export(KeyID(descriptor.kid ?? ""), deadline: deadline)
         } catch {
-            throw CommandFailure(error, slot, remedy: \.export)
+            throw CommandFailure(error, slot) { slot.hasWebServerRole ? Self.administratorRemedy : $0.export }
         }
+    }
+
+    private static var administratorRemedy: String {
+        "A web server can only sign. Set the administrator's BAO_ADDR and BAO_TOKEN, or VAULT_ADDR and VAULT_TOKEN, and add --slot openbao."
     }
 
     /// Runs requests that may change a key.
@@ -147,6 +154,7 @@ package final class OtherKMS {
             return try Progress.during("a request to the KMS", isShown: false, body)
         } catch let error as BackendError {
             var failure = CommandFailure(error, slot) { _ in "Allow this operation in the credential's policy." }
+            if error.kind == .forbidden, slot.hasWebServerRole { failure.remedy = Self.administratorRemedy }
             if error.kind != .forbidden, !error.isOutage { failure.remedy = error.remedy }
             if error.kind == .forbidden { failure.cause = .denied }
             if error.kind == .unsupported { failure.cause = .unsupported }

@@ -10,6 +10,9 @@ extension CommandFailure {
         self.init(Code(error.kind), error.message, remedy: remedy(slot.remedies))
         if code == .unreachable { self.remedy = slot.remedies.unavailable }
         if code == .invalidResponse { self.remedy = "Check that the endpoint matches the configured backend." }
+        if slot.group != nil, slot.tls.authorities == nil, error.message.contains("set ca_certs_file") {
+            self.remedy = "For kmsctl, set BAO_CACERT or VAULT_CACERT to that file."
+        }
         if let exact = error.remedy { self.remedy = exact }
     }
 

@@ -1,4 +1,9 @@
+import CommandSupport
+import KMSChains
+import KMSClient
+import KMSSupport
 import KMSTransport
+import OpenSSLCrypto
 
 /// What helps against a connection that does not come about.
 package enum Remedy {
@@ -11,12 +16,14 @@ package enum Remedy {
     }
 
     package static func of(
-        _ error: TransportError, at url: EndpointURL, place: Place, proxy: ProxySettings, hasClientCertificate: Bool
+        _ error: TransportError, at url: EndpointURL, place: Place, _ slot: Configuration.Slot
     ) -> String? {
+        let proxy = slot.proxy
         switch error.kind {
+        case .tls where error.tlsFailure == .wrongName: return ofWrongName(at: url, slot)
         case .tls: return ofTLS(error.tlsFailure, at: url, place: place)
         case .refused:
-            return hasClientCertificate
+            return slot.tls.clientCertificate != nil
                 ? "Check cert_file and key_file: the key must match the certificate and be unencrypted PEM."
                 : "Check the CA file and the address."
         case .resolution, .connection, .timedOut, .interrupted, .protocolViolation, .noMemory: break
@@ -46,13 +53,28 @@ package enum Remedy {
         return "Is \(url) the API of the KMS?" + hint
     }
 
+    /// kmsd's setting replaces the present names, which the other machines use. So the line repeats them.
+    private static func ofWrongName(at url: EndpointURL, _ slot: Configuration.Slot) -> String {
+        let advice = "Use a host name or address from the KMS's certificate in the endpoint or in tls_server_name."
+        guard let context = try? ToolContext.get(),
+            let peer = try? Connection(slot, endpoints: [url.text]).transport.peerCertificate(
+                deadline: Deadline(milliseconds: slot.deadlineMilliseconds)),
+            let leaf = Certificate.all(in: peer.firstOfChain, in: context).first, leaf.issuer.contains("kmsd CA ".utf8),
+            let present = try? leaf.alternativeNames(in: context).map(\.text)
+        else { return advice }
+        let wanted = slot.tls.serverName ?? url.host.filter { !"[]".contains($0) }
+        // The certificate is not verified, so its names could be any text.
+        let names = (present + [wanted]).unique.filter {
+            $0.allSatisfy { $0.isLetter || $0.isNumber || "-._*:".contains($0) }
+        }
+        let line = "tls.names = [\(names.map { "\"\($0)\"" }.joined(separator: ", "))]"
+        return "\(advice) Or put `\(line)` into /etc/kmsd/kmsd.conf, and reload kmsd."
+    }
+
     private static func ofTLS(_ failure: TLSFailure?, at url: EndpointURL, place: Place) -> String {
         switch failure {
         case .notTLS: "Port \(url.port) of \(url.host) does not speak TLS: check the port of the endpoint."
         case .unusableClientKey: "Check cert_file and key_file: the key must match the certificate."
-        case .wrongName:
-            "Use a host name or address from the KMS's certificate in the endpoint or in tls_server_name. With kmsd,"
-                + " the tls.names setting adds names to the certificate."
         case .wrongPin:
             "The KMS's public key does not match pinned_public_keys. If the key was changed on purpose, pin the new"
                 + " one as well. Otherwise something is intercepting the connection."
@@ -66,7 +88,7 @@ package enum Remedy {
         case .unknownCA where place == .commandLine:
             "For kmsctl, specify the KMS's CA certificate with --ca-file or KMSCTL_CA_FILE."
         case .unknownCA: "Specify the KMS's CA certificate in ca_certs_file (or --ca-file)."
-        case .noCommonCipher, nil:
+        case .wrongName, .noCommonCipher, nil:
             "The TLS handshake failed: compare TLS versions, ciphers and certificates of this machine and the KMS."
         }
     }

@@ -81,9 +81,7 @@ package struct Target {
 
     /// No answer: which step failed, and what usually helps.
     package func failure(_ error: TransportError) -> CommandFailure {
-        var remedy = Remedy.of(
-            error, at: endpoint, place: .commandLine, proxy: slot.proxy,
-            hasClientCertificate: slot.tls.clientCertificate != nil)
+        var remedy = Remedy.of(error, at: endpoint, place: .commandLine, slot)
         if let caFile, error.tlsFailure == .unknownCA {
             remedy =
                 "The server's certificate is not from the CA in \(caFile). Check that the KMS is running, and that no"

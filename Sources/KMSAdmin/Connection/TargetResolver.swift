@@ -4,41 +4,20 @@ import KMSClient
 import KMSSupport
 import KMSTransport
 
-/// Decides for every command and backend which KMS it uses, how it connects and which credential it sends.
+/// Decides for every command and backend which KMS it uses and how it connects. `IdentityRule` picks the credential.
 ///
 /// A credential goes only to its own KMS: a slot's to that slot's endpoints, a login to the KMS that issued it. Any other
 /// address gets only a credential that the command names.
 package struct TargetResolver {
-    package enum Purpose {
-        /// The command needs the API of Fortanix DSM and kmsd.
-        case administration
-        /// The command works with every backend.
-        case keys
-        /// The command manages sites or a renewer, with every backend. It may name their group.
-        case fleet(group: String?)
-        /// The command manages web servers, in whichever group.
-        case servers
-        /// The user logs in, and needs no credential yet.
-        case login
-        /// The command acts as this user, whatever else is set.
-        case session(UserSession)
-        /// The command acts as the app of an API key that the user has typed.
-        case apiKey(Secret)
-        /// The command does what the module does, so it ignores the login.
-        case diagnosis
-        /// The command works with every backend, and uses the module's credential instead of a login.
-        case module
-    }
-
     private let options: ConnectionOptions
-    private let purpose: Purpose
+    private let need: Need
     /// The configured slots, and then the administrator's.
     private let slots: [Configuration.Slot]
     private let configuredSlotCount: Int
     /// Why the administrator's variables describe no slot.
     private var variablesFailure: CommandFailure?
-    /// The position of the slot of --slot.
-    private let named: Int?
+    /// The position of the slot of --slot, or of the administrator's slot if the command uses that.
+    private var named: Int?
     /// The last login, if it can be read.
     private let session: Result<UserSession?, CommandFailure>
     /// The value of KMSCTL_ENDPOINT, if doctor has ignored it.
@@ -47,20 +26,20 @@ package struct TargetResolver {
     /// It selects the Transit mount for an administrator's commands.
     static var groupVariable: String { "KMSCTL_GROUP" }
 
-    package init(_ options: ConnectionOptions, for purpose: Purpose) throws {
+    package init(_ options: ConnectionOptions, for need: Need) throws {
         self.options = options
-        self.purpose = purpose
+        self.need = need
         session =
-            switch purpose {
+            switch need {
             case .diagnosis, .module: .success(nil)
             case .session(let session): .success(session)
             default: Result { () throws(CommandFailure) in try UserSession.load() }
             }
         var slots: [Configuration.Slot]
         do {
-            let configuration = try Self.load(.nothing, for: purpose)
+            let configuration = try Self.load(.nothing, for: need)
             slots = configuration.slots
-            if case .diagnosis = purpose {} else { configuration.warnings.forEach(Output.noteOnce) }
+            if case .diagnosis = need {} else { configuration.warnings.forEach(Output.noteOnce) }
         } catch {
             let address = options.endpoint ?? options.endpointVariable ?? (try? session.get())?.endpoint
             guard options.slot == nil, address != nil, !Self.configurationRestrictsTrust else {
@@ -73,7 +52,7 @@ package struct TargetResolver {
         }
         configuredSlotCount = slots.count
         do {
-            if purpose.acceptsAdministrator, var own = try Self.loadAdministrator(.nothing) {
+            if need.acceptsAdministrator, var own = try Self.loadAdministrator(.nothing) {
                 if slots.contains(where: { $0.label == own.label }) { own.label = "administrator" }
                 slots.append(own)
             }
@@ -83,12 +62,11 @@ package struct TargetResolver {
         }
         self.slots = slots
         do {
-            named =
-                try options.slotIndex(in: slots)
-                ?? Self.administrator(among: slots, configuredSlotCount, purpose, options, session)
+            named = try options.slotIndex(in: slots)
         } catch {
             throw variablesFailure ?? error
         }
+        if named == nil, hasOnlyAdministrator { named = configuredSlotCount }
     }
 
     private static func loadAdministrator(_ secrets: Configuration.Secrets) throws(ConfigurationError)
@@ -97,24 +75,18 @@ package struct TargetResolver {
         try .ofAdministrator(reading: secrets, in: try? ToolContext.get(), environment: Environment.value)
     }
 
-    /// The position of the administrator's slot, if nothing else names a KMS, or only a web server's role.
-    private static func administrator(
-        among slots: [Configuration.Slot], _ configured: Int, _ purpose: Purpose, _ options: ConnectionOptions,
-        _ session: Result<UserSession?, CommandFailure>
-    ) -> Int? {
-        guard slots.count > configured, options.endpoint ?? options.endpointVariable == nil else { return nil }
-        let first: Configuration.Slot = slots[0]
-        if first.hasFortanixAPI, first.endpoints.isEmpty { return (try? session.get()) == nil ? configured : nil }
-        let hasToken: Bool =
-            purpose.managesFleet && first.logsInAsRole && (try? loadAdministrator(.everything))?.apiKey != nil
-        return hasToken && options.apiKeyFile == nil ? configured : nil
+    /// Whether nothing but the administrator's variables names a KMS. A site of this machine has its own.
+    private var hasOnlyAdministrator: Bool {
+        if case .local = need { return false }
+        guard slots.count > configuredSlotCount, options.ownFacts.address == .configuration else { return false }
+        return slots[0].hasFortanixAPI && slots[0].endpoints.isEmpty && (try? session.get()) == nil
     }
 
     private static func load(
-        _ secrets: Configuration.Secrets, for purpose: Purpose
+        _ secrets: Configuration.Secrets, for need: Need
     ) throws(ConfigurationError) -> Configuration {
         var ignored: [String] = []
-        if case .module = purpose, shellNamesConfiguredNode { ignored = Configuration.Slot.clusterVariables }
+        if case .module = need, shellNamesConfiguredNode { ignored = Configuration.Slot.clusterVariables }
         return try load(secrets, ignoring: ignored)
     }
 
@@ -153,40 +125,61 @@ package struct TargetResolver {
 
     package mutating func resolve() throws -> Target {
         let address = try chosenAddress()
-        let choice = SlotChoice(
-            among: slots, named: named, address: address, keepsSettings: named != nil || isDiagnosis)
+        var choice = choice(at: address)
+        try check(choice.slot)
+        let identity = IdentityRule.identity(for: need, facts(at: choice))
+        if identity == .token, choice.index < configuredSlotCount {
+            named = configuredSlotCount
+            choice = self.choice(at: address)
+        }
         var slot = choice.slot
-        try check(slot)
-        let login = (try? session.get()).flatMap { slot.endpoints.contains($0.endpoint) ? $0 : nil }
-        let credential = try credential(for: choice, login, slot: &slot)
+        let login = login(at: slot)
+        let credential = try credential(of: identity, for: choice, slot: &slot)
         if case .failure(let failure) = session, UserSession.isAccessible {
             Output.noteOnce("the last login is not used: \(failure.message)")
         }
         let caFile = try trust(&slot, login)
         if caFile != nil, choice.borrowsTrust { slot.tls.pins = [] }
-        let tokens = slots.filter { $0.endpoints.contains(where: slot.endpoints.contains) }
         let own = slots[choice.index]
         let endpoint = try Self.url(slot.endpoints.first ?? "", allowsLoopbackHTTP: slot.allowsLoopbackHTTP)
         var target = Target(
             slot: slot, endpoint: endpoint, credential: credential, caFile: caFile,
             primaryEndpoint: address == nil ? own.endpoints.first : nil,
-            tokens: [own] + tokens.filter { $0.label != own.label }, configuredSlotCount: configuredSlotCount)
-        target.isAdministrator = choice.index >= configuredSlotCount
+            tokens: tokens(of: choice, at: slot.endpoints), configuredSlotCount: configuredSlotCount)
+        target.isAdministrator = identity == .tokenInSlot || choice.index >= configuredSlotCount
+        guard identity != .tokenInSlot else { return target }
         let ignoresVariables = slots.count > configuredSlotCount && named == nil && options.endpoint == nil
-        if ignoresVariables, slot.group == nil, purpose.managesFleet, !options.json, let label = slots.last?.label {
+        if ignoresVariables, slot.group == nil, need.managesFleet, !options.json, let label = slots.last?.label {
             Output.noteOnce(
                 "this command uses \(endpoint). For the cluster of BAO_ADDR or VAULT_ADDR, add --slot \(label)")
         }
-        if case .fleet(let group?) = purpose { return try target.inGroup(group) }
+        if let group = need.group { return try target.inGroup(group) }
         guard target.isAdministrator else { return target }
         if let group = Environment.value(Self.groupVariable) { return try target.inGroup(group) }
-        if case .servers = purpose {} else { target.needsGroup = true }
+        if case .servers = need {} else { target.needsGroup = true }
         return target
     }
 
-    private var isDiagnosis: Bool { if case .diagnosis = purpose { true } else { false } }
+    /// No module has the administrator's slot. A web server has that cluster in its first slot.
+    private func tokens(of choice: SlotChoice, at endpoints: [String]) -> [Configuration.Slot] {
+        let configured = slots.prefix(configuredSlotCount).filter { $0.endpoints.contains(where: endpoints.contains) }
+        guard choice.index < configuredSlotCount else { return configured.isEmpty ? [slots[0]] : configured }
+        let own = slots[choice.index]
+        return [own] + configured.filter { $0.label != own.label }
+    }
 
-    private var isModule: Bool { if case .module = purpose { true } else { false } }
+    private func choice(at address: String?) -> SlotChoice {
+        SlotChoice(among: slots, named: named, address: address, keepsSettings: named != nil || isDiagnosis)
+    }
+
+    private func login(at slot: Configuration.Slot) -> UserSession? {
+        guard slot.hasFortanixAPI, let login = try? session.get() else { return nil }
+        return slot.endpoints.contains(login.endpoint) ? login : nil
+    }
+
+    private var isDiagnosis: Bool { if case .diagnosis = need { true } else { false } }
+
+    private var isModule: Bool { if case .module = need { true } else { false } }
 
     /// The variables describe the KMS of the first slot, so --slot turns them off.
     private func variable(_ name: String) -> String? {
@@ -196,7 +189,7 @@ package struct TargetResolver {
     // MARK: Endpoints
 
     /// Returns nil for all endpoints of the named or the first slot.
-    private mutating func chosenAddress() throws -> String? {
+    private mutating func chosenAddress(isQuiet: Bool = false) throws -> String? {
         if let address = options.endpoint {
             return try Self.url(address, allowsLoopbackHTTP: slots.contains(where: \.allowsLoopbackHTTP)).text
         }
@@ -206,14 +199,14 @@ package struct TargetResolver {
         if let configured = slots[0].endpoints.first {
             guard let login = loginAtOtherAddress else { return nil }
             let address = try Self.url(login.endpoint).text
-            if !options.json, !Target.isLoopback(address) {
+            if !options.json, !Target.isLoopback(address), !isQuiet {
                 Output.noteOnce("using the login at \(address); the module uses \(configured)")
             }
             return address
         }
         guard UserSession.isAccessible, let last = try session.get() else {
             if let variablesFailure { throw variablesFailure }
-            if case .administration = purpose, let cluster = try? Self.loadAdministrator(.nothing) {
+            if need.isFortanixOnly, let cluster = try? Self.loadAdministrator(.nothing) {
                 try check(cluster)
             }
             throw CommandFailure(
@@ -222,7 +215,7 @@ package struct TargetResolver {
                     + (isModule
                         ? " On a web server, run `kmsctl nginx adopt` with its server file."
                         : " `kmsctl login` remembers it for later commands.")
-                    + (purpose.acceptsAdministrator ? " For OpenBao or Vault, set BAO_ADDR or VAULT_ADDR." : ""))
+                    + (need.acceptsAdministrator ? " For OpenBao or Vault, set BAO_ADDR or VAULT_ADDR." : ""))
         }
         return try Self.url(last.endpoint).text
     }
@@ -232,9 +225,9 @@ package struct TargetResolver {
         guard let login = try? session.get(), !slots[0].endpoints.contains(login.endpoint), options.apiKeyFile == nil,
             variable("FORTANIX_API_KEY") == nil
         else { return nil }
-        switch purpose {
+        switch need {
         case .administration, .session: return login
-        case .keys, .fleet, .servers: return slots[0].hasFortanixAPI ? login : nil
+        case .keys, .sites, .local, .fleet, .servers: return slots[0].hasFortanixAPI ? login : nil
         case .login, .apiKey, .diagnosis, .module: return nil
         }
     }
@@ -258,6 +251,13 @@ package struct TargetResolver {
     }
 
     private func check(_ slot: Configuration.Slot) throws(CommandFailure) {
+        if slot.endpoints.isEmpty, isDiagnosis, (try? Self.loadAdministrator(.nothing)) != nil {
+            throw CommandFailure(
+                .input, "slot \"\(slot.label)\" has no endpoint, so its token is not present",
+                remedy:
+                    "Doctor tests the module, which a web server gets from `kmsctl server add` and `kmsctl nginx adopt`."
+                    + " To test the cluster of BAO_ADDR or VAULT_ADDR with your token, set KMS_PKCS11_BACKEND=openbao.")
+        }
         guard !slot.endpoints.isEmpty else {
             throw CommandFailure(
                 .input, "slot \"\(slot.label)\" has no endpoint, so its token is not present",
@@ -265,9 +265,11 @@ package struct TargetResolver {
                     + (isDiagnosis
                         ? " Doctor uses no login: to test a KMS, add --endpoint URL --api-key-file FILE." : ""))
         }
-        switch purpose {
-        case .keys, .fleet, .servers, .diagnosis, .module: return
-        case .administration, .login, .session, .apiKey: if slot.hasFortanixAPI { return }
+        guard need.isFortanixOnly, !slot.hasFortanixAPI else { return }
+        if case .login = need, slot.group != nil {
+            throw CommandFailure(
+                .input, "OpenBao and Vault need no `kmsctl login`: commands use the token of BAO_TOKEN or VAULT_TOKEN",
+                remedy: "To log in to Fortanix DSM or kmsd, add --endpoint.")
         }
         throw CommandFailure(
             .input,
@@ -300,14 +302,42 @@ package struct TargetResolver {
 
     // MARK: Credential
 
+    fileprivate mutating func facts() -> IdentityFacts {
+        do {
+            return facts(at: choice(at: try chosenAddress(isQuiet: true)))
+        } catch {
+            return options.ownFacts
+        }
+    }
+
+    private func facts(at choice: SlotChoice) -> IdentityFacts {
+        var facts = options.ownFacts
+        facts.hasKeyVariable = keyVariable(for: choice) != nil && mayReceiveKeyVariable(choice)
+        facts.hasLogin = login(at: choice.slot) != nil
+        facts.slot = kind(of: choice)
+        if choice.slot.logsInAsRole, need.acceptsAdministrator,
+            (try? Self.loadAdministrator(.everything))?.apiKey != nil
+        {
+            facts.token = Self.shellNamesConfiguredNode ? .forNodeOfSlot : .forOtherAddress
+        }
+        return facts
+    }
+
+    private func kind(of choice: SlotChoice) -> IdentityFacts.Slot {
+        guard choice.isOwnKMS, named ?? choice.index == choice.index else { return .none }
+        if choice.index >= configuredSlotCount { return .administrator }
+        if choice.slot.hasWebServerRole { return .webServerRole }
+        if choice.slot.logsInAsRole { return .otherRole }
+        return choice.slot.hasFortanixAPI ? .fortanix : .other
+    }
+
     /// Also puts the secrets that the connection needs into `slot`.
-    private func credential(
-        for choice: SlotChoice, _ login: UserSession?, slot: inout Configuration.Slot
-    ) throws -> Target.Credential {
-        let given = try givenCredential(for: choice, login)
-        // With Fortanix's API an administrator's command never silently acts as the web server's app.
-        let actsAsSlot = named == choice.index || (named == nil && (isDiagnosis || isModule || !slot.hasFortanixAPI))
-        if choice.isOwnKMS, given == nil, actsAsSlot {
+    private func credential(of identity: Identity, for choice: SlotChoice, slot: inout Configuration.Slot) throws
+        -> Target.Credential
+    {
+        if [.login, .slot, .nobody].contains(identity) { noteUnsentKeyVariable(choice) }
+        let given = try givenCredential(of: identity, for: choice)
+        if identity == .slot || identity == .token {
             slot = try withSecrets(.all(ofSlot: choice.index), choice)
             if !isDiagnosis { slot.warnings.forEach(Output.noteOnce) }
             let readsPIN = isDiagnosis || (isModule && slot.credential == nil)
@@ -321,6 +351,12 @@ package struct TargetResolver {
                 Output.noteOnce("the client certificate is not used: \(error.message)")
             }
         }
+        if identity == .tokenInSlot {
+            slot.useToken()
+            if !options.json {
+                Output.noteOnce("using the administrator's token, because this web server can only sign")
+            }
+        }
         if given == nil, let missing = slot.missingCredential {
             return .missing(
                 CommandFailure(.unauthenticated, "no credential was found: \(missing.cause)", remedy: missing.remedy))
@@ -328,24 +364,34 @@ package struct TargetResolver {
         return try given ?? .missing(noCredential(for: choice))
     }
 
-    /// The credential that takes precedence over the slot's own.
-    private func givenCredential(for choice: SlotChoice, _ login: UserSession?) throws -> Target.Credential? {
-        switch purpose {
-        case .login: return .missing(.notLoggedIn("you are not logged in"))
-        case .session: return try login.map { .user($0) } ?? .missing(noCredential(for: choice))
-        case .apiKey(let key): return .app(key)
-        case .administration, .keys, .fleet, .servers, .diagnosis, .module: break
+    /// Returns nil if the identity has no credential apart from the slot's settings.
+    private func givenCredential(of identity: Identity, for choice: SlotChoice) throws -> Target.Credential? {
+        switch (identity, need) {
+        case (_, .login): .missing(.notLoggedIn("you are not logged in"))
+        case (.nobody, .session): try .missing(noCredential(for: choice))
+        case (.givenKey, .apiKey(let key)): .app(key)
+        case (.givenKey, _): try options.apiKeyFile.map { .app(try APIKey.file($0, for: choice.slot)) }
+        case (.keyVariable, _): try keyVariable(for: choice).map { .app(try APIKey.variable($0)) }
+        case (.login, _): login(at: choice.slot).map { .user($0) }
+        case (.tokenInSlot, _): try Self.loadAdministrator(.everything)?.apiKey.map { .app($0) }
+        case (.token, _), (.slot, _), (.renewer, _), (.nobody, _): nil
         }
-        if let path = options.apiKeyFile { return .app(try APIKey.file(path, for: choice.slot)) }
-        guard choice.slot.hasFortanixAPI else { return nil }
-        // Doctor gets the first slot's variable from the configuration, as the module does.
-        if !(isDiagnosis && choice.isOwnKMS), let text = variable("FORTANIX_API_KEY") {
-            if mayReceiveKeyVariable(choice) { return .app(try APIKey.variable(text)) }
-            Output.noteOnce(
-                "FORTANIX_API_KEY is not sent to \(choice.slot.endpoints.joined(separator: ", ")), because it belongs"
-                    + " to another KMS; specify an API key with --api-key-file")
+    }
+
+    /// Doctor gets the first slot's variable from the configuration, as the module does.
+    private func keyVariable(for choice: SlotChoice) -> String? {
+        guard choice.slot.hasFortanixAPI, !(isDiagnosis && choice.isOwnKMS) else { return nil }
+        return variable("FORTANIX_API_KEY")
+    }
+
+    private func noteUnsentKeyVariable(_ choice: SlotChoice) {
+        switch need {
+        case .login, .session: return
+        default: guard keyVariable(for: choice) != nil else { return }
         }
-        return login.map { .user($0) }
+        Output.noteOnce(
+            "FORTANIX_API_KEY is not sent to \(choice.slot.endpoints.joined(separator: ", ")), because it belongs"
+                + " to another KMS; specify an API key with --api-key-file")
     }
 
     /// FORTANIX_API_KEY belongs to the KMS of FORTANIX_API_ENDPOINT, and otherwise to the first slot with Fortanix's API
@@ -363,7 +409,7 @@ package struct TargetResolver {
         let current: [Configuration.Slot]
         do throws(ConfigurationError) {
             if choice.index < configuredSlotCount {
-                current = try Self.load(secrets, for: purpose).slots
+                current = try Self.load(secrets, for: need).slots
             } else {
                 let own = try Self.loadAdministrator(
                     secrets == .all(ofSlot: choice.index) ? .everything : .clientCertificate(ofSlot: 0))
@@ -403,21 +449,33 @@ package struct TargetResolver {
     }
 }
 
-extension TargetResolver.Purpose {
-    fileprivate var managesFleet: Bool { if case .keys = self { false } else { acceptsAdministrator } }
-
-    /// Whether the command can use the cluster that BAO_ADDR or VAULT_ADDR names.
-    fileprivate var acceptsAdministrator: Bool {
-        switch self {
-        case .keys, .fleet, .servers: true
-        case .administration, .login, .session, .apiKey, .diagnosis, .module: false
-        }
-    }
-}
-
 extension ConnectionOptions {
-    package func target(for purpose: TargetResolver.Purpose) throws -> Target {
-        var resolver = try TargetResolver(self, for: purpose)
-        return try resolver.resolve()
+    package func target(for need: Need) throws -> Target {
+        guard case .local = need else {
+            var resolver = try TargetResolver(self, for: need)
+            return try resolver.resolve()
+        }
+        // A login can be at another address than the module's, so the identity decides how the KMS is chosen.
+        if var resolver = try? TargetResolver(self, for: need),
+            [.login, .token, .tokenInSlot].contains(IdentityRule.identity(for: need, resolver.facts()))
+        {
+            return try resolver.resolve()
+        }
+        return try target(for: .module)
+    }
+
+    /// If no KMS can be chosen, these are only the facts of the options.
+    package func identityFacts(for need: Need) -> IdentityFacts {
+        guard var resolver = try? TargetResolver(self, for: need) else { return ownFacts }
+        return resolver.facts()
+    }
+
+    fileprivate var ownFacts: IdentityFacts {
+        var facts = IdentityFacts()
+        facts.hasKeyFile = apiKeyFile != nil
+        facts.namesSlot = slot != nil
+        if endpointVariable != nil { facts.address = .variable }
+        if endpoint != nil { facts.address = .option }
+        return facts
     }
 }

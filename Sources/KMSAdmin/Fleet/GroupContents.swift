@@ -54,14 +54,7 @@ package struct GroupContents {
     /// The sites with this key, or else with this server name.
     package func sites(named name: String) -> [StoredSite] {
         let byKey = sites.filter { $0.key == name }
-        return byKey.isEmpty ? sites.filter { $0.isCalled(name.lowercased()) } : byKey
-    }
-}
-
-extension StoredSite {
-    /// A site keeps its first name after a wildcard has replaced that name in the certificate.
-    package func isCalled(_ name: String) -> Bool {
-        hasName(name) || (key == HostName.keyName(for: name) && hasName("*" + name.drop { $0 != "." }))
+        return byKey.isEmpty ? sites.filter { $0.isCalled(name) } : byKey
     }
 }
 

@@ -28,7 +28,9 @@ extension KeyManager {
         let hasSites = certificates.contains { $0.customMetadata?[ChainMetadata.notes] != nil }
         let table = hasSites ? try? fleet(ofGroup: nil) : nil
         let sites = Dictionary((table?.sites ?? []).map { (certificateName(ofKey: $0.key), $0) }) { first, _ in first }
+        let chainNames = Set(objects.filter(\.isPrivateKey).map { certificateName(ofKey: $0.name ?? "") })
         var expiries: [String: Int64] = [:]
+        var ofOwnChains: [String: Int64] = [:]
         for object in certificates {
             let standing = object.chainStanding
             guard standing != .replaced else { continue }
@@ -38,7 +40,10 @@ extension KeyManager {
                 !chain.isPlaceholder
             else { continue }
             expiries.merge([chain.publicKeyDigest: chain.expiry], uniquingKeysWith: max)
+            if chainNames.contains(object.name) { ofOwnChains[chain.publicKeyDigest] = chain.expiry }
         }
+        // No server follows a certificate with another name.
+        expiries.merge(ofOwnChains) { _, own in own }
         for site in sites.values {
             if let key = site.served_public_key { expiries[key] = site.effective_not_after }
         }

@@ -254,15 +254,15 @@ package final class AdminClient {
         case (409, _) where refusal == .nameTaken:
             return CommandFailure(
                 .refused, message, cause: cause,
-                remedy: "Choose another name. An object that you cannot see may be using this name."
+                remedy: "Use the existing one, or choose another name. Names are unique across all groups."
                     + (request.method == .put ? " To replace a certificate, use `kmsctl cert import --replace`." : ""))
         case (403, .app) where refusal != .voteSuspended:
             return CommandFailure(
                 .refused, message, cause: .denied,
                 remedy:
                     "You are acting as an app. To act as a user, unset FORTANIX_API_KEY, omit --api-key-file, and run"
-                    + " `kmsctl login`. If the app needs this, grant it the permission in the group (kmsctl app update), or add"
-                    + " the operation to the object.")
+                    + " `kmsctl login`. A web server's app must keep only SIGN. Another app needs the permission in the group"
+                    + " (`kmsctl app update`), and the object needs the operation.")
         case (404, .nobody): return CommandFailure(.unreachable, message, remedy: Remedy.notAnAPI(target.endpoint))
         case (404, _): return CommandFailure(.notFound, message)
         case (429, _), (502...504, _): return CommandFailure(.unreachable, message, remedy: "Try again later.")

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import CommandSupport
 import FortanixAPI
 import FoundationEssentials
 import KMSBackend
@@ -111,6 +112,13 @@ extension Sobject {
 }
 
 extension AdminClient {
+    /// The IDs of the other versions of a key, also of those that were deleted.
+    package func otherVersionIDs(of key: Sobject) throws -> [String] {
+        guard key.links?.replaced != nil else { return [] }
+        let versions = try lineage(of: [key]).versions(of: key)
+        return versions.flatMap { [$0.links?.replaced, $0.kid] }.compactMap(\.self).unique.filter { $0 != key.kid }
+    }
+
     /// Lists all objects that have the type of one of these keys.
     func lineage(of keys: [Sobject]) throws -> KeyLineage {
         let types = Set(keys.map { $0.unknownValues[.objType] ?? $0.objType.rawValue })

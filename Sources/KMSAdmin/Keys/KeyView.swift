@@ -111,6 +111,8 @@ package struct KeyView: Encodable {
         obj_type == ObjectType.certificate.rawValue || !public_only ? obj_type : "\(obj_type) public"
     }
 
+    package var isCertificate: Bool { obj_type == ObjectType.certificate.rawValue }
+
     package var isPrivate: Bool { nginx_store != nil }
 
     private var originText: String? {

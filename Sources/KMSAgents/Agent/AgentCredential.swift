@@ -13,7 +13,7 @@ package struct AgentCredential {
 
     /// Files and variables are read again each time, so that a replaced API key is used.
     package mutating func connect(_ options: ConnectionOptions) throws -> any KeyManager {
-        let target = try options.target(for: key.map { .apiKey($0) } ?? .keys)
+        let target = try options.target(for: key.map { .apiKey($0) } ?? .keys(.read))
         guard case .missing = target.credential, target.slot.hasFortanixAPI, isatty(STDIN_FILENO) == 1,
             let typed = Terminal.askSecret("API key: "), !typed.isEmpty
         else { return try target.connect(options) }

@@ -202,6 +202,17 @@ extension Configuration.Slot {
     /// Whether the slot logs in as a machine's role, so that an administrator's token is meant for other commands.
     package var logsInAsRole: Bool { backend == OpenBao.name && self[OpenBaoSettings.self].way != .token }
 
+    /// Whether the slot logs in with a role of `kmsctl server add`.
+    package var hasWebServerRole: Bool {
+        logsInAsRole && self[OpenBaoSettings.self].authMount?.hasPrefix("kms-server-") == true
+    }
+
+    /// From now on, the slot's credential is a token.
+    package mutating func useToken() {
+        self[OpenBaoSettings.self].way = .token
+        self[OpenBaoSettings.self].authMount = nil
+    }
+
     /// The endpoint adds its own token to each request.
     package var hasLocalAgent: Bool { self[OpenBaoSettings.self].way == .agent }
 }

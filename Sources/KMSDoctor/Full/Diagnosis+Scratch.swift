@@ -13,7 +13,7 @@ import OpenSSLCrypto
 extension Diagnosis {
     /// Takes new keys through their life. It changes and deletes only the keys that it has created.
     package mutating func examineScratch(_ name: String, group: String?, _ options: ConnectionOptions) {
-        guard let slot = (try? options.target(for: .keys))?.slot ?? targets.first?.slot else { return }
+        guard let slot = (try? options.target(for: .keys(.read)))?.slot ?? targets.first?.slot else { return }
         var prepared: (keys: ScratchKeys, requests: [SobjectRequest])?
         attempt(.scratch, "names", in: slot) {
             guard slot.keys.isEmpty || slot.hasFortanixAPI else {
@@ -22,7 +22,7 @@ extension Diagnosis {
                 )
             }
             let keys = ScratchKeys(
-                kms: try options.connect(for: .keys), timeout: options.timeout, group: group)
+                kms: try options.connect(for: .keys(.read)), timeout: options.timeout, group: group)
             try keys.kms.requireSigningLogin(
                 remedy:
                     "Scratch keys need all permissions in a group for tests. Run `kmsctl app create probe --group GROUP`"

@@ -18,7 +18,7 @@ extension Diagnosis {
             checkPermission(toList: names, slot)
             return lookUp(wanted, slot, backend, areRequired: false)
         }
-        return run(.list, slot: slot.label) { () throws(CommandFailure) in
+        let listed: [KeyDescription]? = run(.list, slot: slot.label) { () throws(CommandFailure) in
             var keys: [KeyDescription] = []
             var page: PageToken?
             do throws(BackendError) {
@@ -31,6 +31,19 @@ extension Diagnosis {
                 throw CommandFailure(error, slot) { $0.listing + " " + Self.namingRemedy }
             }
             return (keys, Self.summary(keys))
+        }
+        warnAboutSharedIDs(among: listed ?? [], slot)
+        return listed
+    }
+
+    /// Our engine takes the first key with an ID, and libp11 the last.
+    private mutating func warnAboutSharedIDs(among keys: [KeyDescription], _ slot: Configuration.Slot) {
+        let byID = Dictionary(grouping: keys.filter { $0.signs && $0.attributes["id"] != nil }) { $0.attributes["id"] }
+        for names in byID.values.map({ $0.map(\.name).sorted() }).sorted(by: { $0[0] < $1[0] }) where names.count > 1 {
+            warn(
+                .list, slot: slot.label, subject: names.first,
+                "these keys have the same CKA_ID, so a program that selects by ID gets any of them: \(Output.firstFew(names))",
+                remedy: "Select them by label, or give each its own ID with `pkcs11-tool --set-id`.")
         }
     }
 

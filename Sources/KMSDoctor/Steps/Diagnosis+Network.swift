@@ -124,9 +124,7 @@ extension Diagnosis {
             let remedies = [
                 url.isPlain
                     ? "Check that an agent listens there without TLS, or use https://."
-                    : Remedy.of(
-                        error, at: url, place: .module, proxy: slot.proxy,
-                        hasClientCertificate: slot.tls.clientCertificate != nil),
+                    : Remedy.of(error, at: url, place: .module, slot),
                 otherServer(among: accepting, url),
             ].compactMap { $0 }
             throw CommandFailure(

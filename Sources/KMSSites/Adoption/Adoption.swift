@@ -256,8 +256,9 @@ package final class Adoption: SiteChange {
         try Transaction(nginx.server).test()
         if options.usesTimer, !renewed.isEmpty || !followers.isEmpty { try SyncTimer.checkAvailable(for: nginx) }
         guard let renewal = renewed.first?.renewal else { return }
-        let acme = try ACMESettings(options: LegoOptions(renewal.legoOptions), stateDirectory: renewal.stateDirectory)
-        try host.acmeClient(acme).checkReady()
+        // lego must be able to test the renewal, too.
+        let test = try LegoOptions(renewal.legoOptions).forDryRun
+        try host.acmeClient(ACMESettings(options: test, stateDirectory: renewal.stateDirectory)).checkReady()
     }
 
     /// Returns the `server` blocks that a handshake has verified.
@@ -378,7 +379,10 @@ package final class Adoption: SiteChange {
                 ? "run `kmsctl cert import --site NAME --file FILE` as the administrator"
                 : "overwrite its original file"
             report.notes.append("To replace a certificate that kmsctl does not renew, \(step).")
-            let unrenewed = plan.items.first { $0.site.hadEngineKey && !$0.site.isRenewedByGroup }
+            let unrenewed = plan.items.first { item in
+                let needsKeyOption = item.site.hadEngineKey || unstored.contains { $0.key == item.site.key }
+                return needsKeyOption && !item.site.isRenewedByGroup
+            }
             if let key = unrenewed?.site.key, stored.renewer != nil {
                 report.notes.append(
                     "To let the renewer take over, run `kmsctl site add NAME --key \(key.shellWord) --challenge http`.")
@@ -410,7 +414,7 @@ package final class Adoption: SiteChange {
         guard failure == nil else { return [] }
         let replacement = ReplacementAdvice(
             items: plan.items, nginx: nginx, hasRenewer: stored.renewer != nil,
-            rotatesKeys: access.slot.remedies.offersRotation
+            rotatesKeys: access.slot.remedies.offersRotation, unstored: Set(unstored.map(\.key))
         ).lines
         let keyFiles = list.sites.flatMap(\.edits).filter { $0.digest != nil }.map(\.source).unique.filter(
             PrivateFile.exists)

@@ -13,7 +13,9 @@ extension FileUsers {
     /// A sentence for each of kmsctl's files that another program than NGINX or the module appears to use.
     static func warnings(about files: [String], _ nginx: LocalNginx) -> [String] {
         let existing = files.filter(PrivateFile.exists)
-        let search = FileUsers(nginx, of: existing, ignoring: [ModuleSettings.path])
+        // The package installs this file, whether a program reads it or not.
+        let sample = Path.parent(of: ModuleSettings.path) + "/openssl.cnf"
+        let search = FileUsers(nginx, of: existing, ignoring: [ModuleSettings.path, sample])
         let own = Set(nginx.configuration.paths)
         // The file of a disabled site is NGINX's too.
         let home = Path.parent(of: nginx.directory) + "/"

@@ -177,7 +177,9 @@ final class KeyImporter {
         guard let name = names.first else {
             throw CommandFailure(
                 .refused, "other keys have the name \"\(item.site.key)\" and its alternatives",
-                remedy: "Delete or purge one of them.")
+                remedy:
+                    "As the administrator, import it under another name with `kmsctl key import`, and adopt the site again."
+            )
         }
         let kms = try access.importing.get()
         if !isListed {

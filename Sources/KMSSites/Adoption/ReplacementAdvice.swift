@@ -12,6 +12,8 @@ struct ReplacementAdvice {
     let nginx: LocalNginx
     let hasRenewer: Bool
     let rotatesKeys: Bool
+    /// The keys whose chain the KMS has refused, so that `site` commands find no site.
+    let unstored: Set<String>
 
     var lines: [String] {
         // The server that publishes a chain replaces its key.
@@ -19,7 +21,7 @@ struct ReplacementAdvice {
             item.followed == nil && item.site.chainURL == nil && item.members.contains { $0.pair.key.content != nil }
         }
         let stored: [AdoptionPlan.Item] = fromDisk.filter {
-            hasRenewer && $0.site.record != nil && $0.hasOneCertificate
+            hasRenewer && $0.site.record != nil && $0.hasOneCertificate && !unstored.contains($0.site.key)
         }
         guard stored.isEmpty else { return inGroup(stored.map(\.site)) }
         guard let item = fromDisk.first(where: { $0.site.renewal != nil }) ?? fromDisk.first else { return [] }

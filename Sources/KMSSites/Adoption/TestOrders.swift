@@ -57,7 +57,9 @@ enum TestOrders {
     static func atRenewer(_ record: RenewerRecord, keys: [String], _ options: ConnectionOptions) -> String {
         let later = "Its next runs test that, and `kmsctl status` there shows the result."
         do {
-            let own = try Renewer.all(state: nil, options).first { $0.settings.account == record.thumbprint }
+            let own = try CommandAccess(options, state: nil).renewersOfChosenKMS().first {
+                $0.settings.account == record.thumbprint
+            }
             guard let renewer = own, try renewer.servers().allAnswer(for: record.thumbprint) else { return later }
             let tasks = try RenewerPlan(renewer, selection: Array(keys.prefix(maxCount))).tasks
             defer { try? RenewerRun.reportRecords(of: renewer) }

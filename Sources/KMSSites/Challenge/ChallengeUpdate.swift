@@ -68,7 +68,7 @@ struct ChallengeUpdate {
         for renewer in renewers { result[renewer.thumbprint] = .init(thumbprint: renewer.thumbprint, newNames: []) }
         for (site, renewer) in sites {
             let all = site.chain.siteNames.filter(Self.isFileName)
-            let certified = site.chain.issuedNames.map(\.text)
+            let certified = site.chain.establishedNames
             let new = all.filter { !certified.contains($0) }
             let isServed = servedKeys.contains(site.key)
             // Another ACME client may still renew a name that has another certificate here.

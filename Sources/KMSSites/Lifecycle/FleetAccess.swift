@@ -5,64 +5,47 @@ import FortanixAPI
 import KMSAdmin
 import KMSChains
 import KMSFleet
-import KMSNginx
 
 /// The stored sites that a command works on. Without a login, root on a renewer's machine acts as that renewer.
 package final class FleetAccess {
-    package let options: ConnectionOptions
     /// The sites at the start of the command.
     package let contents: GroupContents
     /// Whether the command has only the renewer's permissions.
     package let actsAsRenewer: Bool
+    package let access: CommandAccess
     private let session: SharedSession
-    private let renewers: [Renewer]
     /// Whether this machine's NGINX can be one of the group's web servers.
     let mayServeSites: Bool
 
+    package var options: ConnectionOptions { access.options }
+    private var renewers: [Renewer] { access.renewers }
+
     /// With a given session and renewers. It reads no settings, and leaves this machine's NGINX alone.
     package init(session: SharedSession, renewers: [Renewer]) throws {
-        options = try ConnectionOptions.parse([])
+        access = CommandAccess(try ConnectionOptions.parse([]), renewers: renewers)
         contents = try GroupContents(session.get())
         actsAsRenewer = false
         self.session = session
-        self.renewers = renewers
         mayServeSites = false
     }
 
     /// - Parameters:
     ///   - site: selects the local renewer, if there are several and the command has no credential.
     ///   - group: does the same.
-    package init(_ options: ConnectionOptions, state: String?, site: String, group: String? = nil) throws {
-        self.options = options
+    package init(
+        for effect: Need.Effect, _ options: ConnectionOptions, state: String?, site: String, group: String? = nil
+    ) throws {
+        typealias View = (session: SharedSession, contents: GroupContents, isRenewer: Bool)
+        access = try CommandAccess(options, state: state)
         mayServeSites = true
-        renewers = try RenewerFolder.all(in: state).compactMap { try? Renewer($0, options) }
-        do {
-            let own: SharedSession = SharedSession { try options.connect(for: .fleet(group: group)) }
-            contents = try GroupContents(own.get())
-            session = own
-            actsAsRenewer = false
-        } catch let failure as CommandFailure {
-            let candidates = try Self.substitutes(among: renewers, after: failure, options, group: group)
-            let views: [(session: SharedSession, contents: GroupContents)] = try candidates.map {
-                ($0.session, try GroupContents($0.session.get()))
-            }
+        (session, contents, actsAsRenewer) = try access.onSites(effect, group: group) { own -> View in
+            (own, try GroupContents(own.get()), false)
+        } asRenewers: { renewers, failure in
+            let views = try renewers.map { View($0.session, try GroupContents($0.session.get()), true) }
             let matches = views.count == 1 ? views : views.filter { !$0.contents.sites(named: site).isEmpty }
             guard matches.count == 1, let view = matches.first else { throw failure }
-            session = view.session
-            contents = view.contents
-            actsAsRenewer = true
+            return view
         }
-    }
-
-    /// The renewers that a command acts as, if it has failed for lack of a login. There is at least one.
-    package static func substitutes(
-        among renewers: [Renewer], after failure: CommandFailure, _ options: ConnectionOptions, group: String?
-    ) throws -> [Renewer] {
-        let isExplicit = [options.endpoint, options.slot, options.apiKeyFile].contains { $0 != nil }
-        guard !isExplicit, [.unauthenticated, .input].contains(failure.code) else { throw failure }
-        let candidates = renewers.filter { group == nil || $0.settings.group == group }
-        guard candidates.isEmpty else { return candidates }
-        throw withPlace(failure)
     }
 
     /// Runs a command that changes a site. A cluster lets a web server read the sites, and refuses only the change.
@@ -70,23 +53,8 @@ package final class FleetAccess {
         do {
             try command()
         } catch let failure as CommandFailure where failure.cause == .denied {
-            throw withPlace(failure)
+            throw CommandAccess.withPlace(failure)
         }
-    }
-
-    /// On a web server, it names the machine for the command.
-    private static func withPlace(_ failure: CommandFailure) -> CommandFailure {
-        var failure = failure
-        let local = try? LocalNginx.ifReadable().map { try Inventory($0).sites }
-        if local?.contains(where: \.isManaged) == true {
-            failure.remedy =
-                "Run this command on the administrator's machine, after `kmsctl login` or with a cluster's token. This web server's sites are in `kmsctl nginx status`."
-        }
-        if local?.contains(where: \.isRenewedBySync) == true {
-            failure.remedy? +=
-                " This server renews by itself, so self-renewal.md has its steps."
-        }
-        return failure
     }
 
     /// The certificates with this key or server name.

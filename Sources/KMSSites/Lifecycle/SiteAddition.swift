@@ -72,10 +72,16 @@ package struct SiteAddition {
         let chain: CertificateChain
         do {
             chain = try wait.certificate(of: site, fleet, ordersIfDue: isChanged) {
-                !$0.isPlaceholder && options.names.notCovered(by: $0.names).isEmpty
+                !$0.isPlaceholder && !$0.awaitsFirstOrder && options.names.notCovered(by: $0.names).isEmpty
             }
         } catch let failure as CommandFailure where failure.code == .issuance {
             throw try restoringCA(of: existing, after: failure)
+        }
+        if existing?.record?.renewal != .renewer, chain.der == site.chain.der, !fleet.options.json {
+            let day = Timestamp(seconds: chain.renewalTime).rfc3339.prefix(10)
+            Output.note(
+                "the renewer replaces this certificate on about \(day). To do that now, run `kmsctl site renew \(key.shellWord)`"
+            )
         }
         return Result(
             key: key, chain: chain, isChanged: isChanged || chain.der != site.chain.der,
@@ -304,12 +310,6 @@ extension [AlternativeName] {
 }
 
 extension StoredSite {
-    /// The name after which its key is named. A CA can sort the names, so the first one may be another.
-    package var mainName: String {
-        let namesakes = chain.siteNames.filter { (key + "-").hasPrefix(HostName.keyName(for: $0) + "-") }
-        return namesakes.max { $0.count < $1.count } ?? title
-    }
-
     /// The sentence that says how the site loses one name.
     package func advice(toDrop name: String, _ renewedBy: RenewedBy) -> String {
         let command = "`kmsctl site renew \(mainName.shellWord) --drop \(name.shellWord)`"

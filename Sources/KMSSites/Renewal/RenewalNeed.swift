@@ -63,7 +63,7 @@ extension RenewalNeed.Facts {
         self.init(now: now)
         keyCanSign = keys?.newestCanSign != false
         hasFailedCheck = record.lastResult?.failedStep == .check
-        guard let current, !current.isPlaceholder else { return }
+        guard let current, !current.isPlaceholder, !current.awaitsFirstOrder else { return }
         if let keys, keys.canSign[current.publicKeyInfo] != true { return }
         renewalTime = record.renewalTime(of: current, now: now)
         isRevoked = state.isRevoked(current) || state.isConfirmedStolen(publicKey: current.publicKeyDigest)
@@ -81,4 +81,12 @@ extension RenewalNeed.Facts {
 
     /// When the current certificate is to be replaced.
     var nextOrder: Int64? { isRevoked || hasOtherCA ? now : renewalTime }
+}
+
+extension CertificateChain {
+    /// Whether a site with a self-signed certificate was handed to the renewer. A rollback to it is deliberate.
+    var awaitsFirstOrder: Bool { isSelfSigned && notes.site?.renewal == .renewer && notes.isRestored != true }
+
+    /// The names for which the web servers have long answered challenges.
+    var establishedNames: [String] { awaitsFirstOrder ? [] : issuedNames.map(\.text) }
 }

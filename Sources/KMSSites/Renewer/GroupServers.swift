@@ -52,7 +52,7 @@ struct GroupServers {
 
     /// The live servers that would fail an HTTP challenge for one of these names.
     private func unsynced(for names: [String], after chain: CertificateChain?, thumbprint: String) -> [String] {
-        let served: Set<String> = Set(chain?.issuedNames.map(\.text) ?? [])
+        let served: Set<String> = Set(chain?.establishedNames ?? [])
         let new: [String] = names.filter { !served.contains($0) }
         return live.filter { server in
             guard let challenges = server.challenges else { return !new.isEmpty }

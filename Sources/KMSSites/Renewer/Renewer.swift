@@ -59,14 +59,6 @@ package final class Renewer {
         slot = target.slot
     }
 
-    /// This machine's renewers. With --endpoint or --slot, only those of that KMS.
-    package static func all(state: String?, _ options: ConnectionOptions) throws -> [Renewer] {
-        let all = try RenewerFolder.all(in: state).compactMap { try? Renewer($0, options) }
-        guard !all.isEmpty, options.endpoint != nil || options.slot != nil else { return all }
-        let endpoints = try options.target(for: .keys).slot.endpoints
-        return all.filter { $0.settings.connection.sharesEndpoint(with: endpoints) }
-    }
-
     func state(ofKey key: String) throws -> RenewalState {
         var state = try RenewalState(directory: folder.path, key: key)
         state.hasOwnLock = true
@@ -85,7 +77,7 @@ package final class Renewer {
 
     /// Whether an order needs what the web servers may not have seen yet: a new name, or a new account.
     func needsSync(for names: [String], after chain: CertificateChain?) -> Bool {
-        let served: [String] = chain?.issuedNames.map(\.text) ?? []
+        let served: [String] = chain?.establishedNames ?? []
         let hasNewAccount: Bool = settings.accountTime ?? .min > rules.now - max(syncWait, 0)
         return syncWait > 0 && (hasNewAccount || !Set(served).isSuperset(of: names))
     }

@@ -93,7 +93,7 @@ extension KeyManager {
             throw CommandFailure(
                 .refused, "the key \"\(name)\" was imported, and has no certificate for this site",
                 remedy:
-                    "If you have imported it yourself, name it: `site add` takes --key, and `cert request` the key's name. Otherwise delete it, or choose another name with --key."
+                    "If you have imported or adopted that key, name it: add `--key \(name.shellWord)` to `site add`, or run `kmsctl cert request \(name.shellWord)`. Otherwise choose another name with --key."
             )
         }
         guard try !CertificateRules().trusts(chain) else { return }

@@ -103,9 +103,7 @@ package struct FleetSurvey {
         var found: [Subject] = []
         for name in names {
             let host: String? = HostName.parse(name)
-            let matches: [StoredSite] = contents.sites.filter {
-                FleetTable.isSite($0.key, $0.chain.names.map(\.text), named: name)
-            }
+            let matches: [StoredSite] = contents.sites.filter { $0.match(name) != nil }
             found += damaged.filter { $0.key == name }
             for site in matches {
                 var match: Subject = subject(site)
@@ -165,11 +163,6 @@ package struct FleetSurvey {
 }
 
 extension FleetTable {
-    /// Whether an argument selects the site with this key and these server names.
-    package static func isSite(_ key: String, _ names: [String], named name: String) -> Bool {
-        key == name || [AlternativeName.dns(name.lowercased())].notCovered(by: names.map { .dns($0) }).isEmpty
-    }
-
     package static func noSite(_ name: String) -> CommandFailure {
         CommandFailure(
             .notFound, "there is no site \"\(name)\"",

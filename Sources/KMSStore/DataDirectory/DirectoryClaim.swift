@@ -66,6 +66,12 @@ package struct DirectoryClaim {
             guard unfinished == .restore, command == .restore else { throw unfinished.failure(in: directory) }
             return try resume(files)
         }
+        if command != .restore, files.contains(directory.databaseFile) {
+            throw StartError(
+                "\(path) is not empty: it has a KMS already, and nothing was changed. Start that KMS with "
+                    + "`systemctl enable --now kmsd` or `kmsd serve`. Its keys are lost when you remove the directory",
+                .cannotCreate)
+        }
         guard files.isEmpty else {
             let state = command == .restore ? "not an empty directory" : "not empty"
             throw StartError(

@@ -23,7 +23,6 @@ struct AuditSummary {
 
     private var lines: [Key: Line] = [:]
 
-    /// - Parameter entry: older than all before.
     mutating func add(_ entry: AuditView) {
         let key = Key(actor: entry.actor_id, type: entry.actor_type, address: entry.client_ip)
         var line =
@@ -31,7 +30,8 @@ struct AuditSummary {
             ?? Line(
                 actor_type: entry.actor_type, actor_id: entry.actor_id, actor: entry.actor, client_ip: entry.client_ip,
                 first: entry.time, last: entry.time)
-        line.first = entry.time
+        line.first = min(line.first, entry.time)
+        line.last = max(line.last, entry.time)
         line.count += 1
         if entry.outcome != "success" { line.refused += 1 }
         lines[key] = line

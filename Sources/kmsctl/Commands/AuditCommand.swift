@@ -3,6 +3,7 @@ import CommandSupport
 import FortanixAPI
 import KMSAdmin
 import KMSModel
+import KMSSites
 
 struct AuditCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
@@ -24,7 +25,7 @@ struct AuditCommand: ParsableCommand {
 
     @Option(help: "Maximum number of entries, counted from the newest. Default: 50, or all with --json.")
     var limit: Int?
-    @Option(help: "Show only entries for this object (name or kid), even if it was deleted.")
+    @Option(help: "Show only entries for this object (name, kid or a site's domain), even if it was deleted.")
     var object: String?
     @Option(help: "Show only actions by this app (name or ID), even if it was deleted.")
     var app: String?
@@ -64,13 +65,14 @@ struct AuditCommand: ParsableCommand {
         if follow { AuditFollower.endQuietlyWhenInterrupted() }
         let client = try AdminClient.connect(options)
         defer { client.close() }
-        let filter: AuditFilter
+        let filters: [AuditFilter]
         do {
-            filter = try self.filter(client)
+            filters = try self.filters(client)
         } catch {
             archivesNote(client).map(Output.note)
             throw error
         }
+        let filter = filters.first ?? AuditFilter()
         let names = AuditNames()
         if follow {
             return try AuditFollower(options: options, filter: filter, limit: count).run(client, names)
@@ -82,7 +84,9 @@ struct AuditCommand: ParsableCommand {
         }
         if summary {
             var summary = AuditSummary()
-            try pages.forEachNewestFirst { summary.add(named($0)) }
+            for filter in filters {
+                try AuditPages(client: client, filter: filter).forEachNewestFirst { summary.add(named($0)) }
+            }
             let archives = archivesNote(client)
             archives.map(Output.note)
             guard !options.json else { return try summary.all.forEach { try Output.line($0) } }
@@ -133,7 +137,8 @@ struct AuditCommand: ParsableCommand {
     /// nil: all.
     private var count: Int? { limit ?? (options.json ? nil : 50) }
 
-    private func filter(_ client: AdminClient) throws -> AuditFilter {
+    /// The API filters by one ID, so a summary has one filter for each version of a key.
+    private func filters(_ client: AdminClient) throws -> [AuditFilter] {
         var filter = AuditFilter()
         if noRoutine {
             try client.requireKmsd(for: "--no-routine", remedy: "Omit it, and select entries with --action.")
@@ -144,17 +149,40 @@ struct AuditCommand: ParsableCommand {
             }
         }
         filter.add("include_routine", noRoutine ? "false" : nil)
-        filter.add("object_id", try object.map { try objectID($0, client) })
+        let ids = try object.map { try objectIDs($0, client) }
         filter.add("actor_id", try app.map { try appID($0, client) })
         filter.add("severity", severity?.rawValue)
         filter.add("action_type", action?.rawValue)
         filter.add("range_from", since.map { String($0.seconds) })
         filter.add("range_to", until.map { String($0.seconds) })
-        return filter
+        guard let ids else { return [filter] }
+        if !summary, ids.count > 1 {
+            Output.note(
+                "these entries omit the key's earlier versions. --summary counts all, and --object takes their IDs: "
+                    + ids.dropFirst().joined(separator: ", "))
+        }
+        return ids.map { id in
+            var one = filter
+            one.add("object_id", id)
+            return one
+        }
     }
 
-    private func objectID(_ nameOrKID: String, _ client: AdminClient) throws -> String {
-        try id(nameOrKID, .key, client) { try client.key(nameOrKID).kid ?? nameOrKID }
+    /// The object's ID, and then those of its earlier versions if the name is that of the whole key.
+    private func objectIDs(_ name: String, _ client: AdminClient) throws -> [String] {
+        var earlier: [String] = []
+        do {
+            let id = try id(name, .key, client) {
+                let key = try client.key(name)
+                if key.originalName == name { earlier = try client.otherVersionIDs(of: key) }
+                return key.kid ?? name
+            }
+            return [id] + earlier
+        } catch let failure as CommandFailure where failure.code == .notFound {
+            let sites = NameLookup(for: .read, options).sites(withDomain: name)
+            guard let key = try NameLookup.only(sites, named: name)?.key, key != name else { throw failure }
+            return try objectIDs(key, client)
+        }
     }
 
     private func appID(_ nameOrID: String, _ client: AdminClient) throws -> String {

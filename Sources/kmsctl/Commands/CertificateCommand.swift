@@ -51,7 +51,8 @@ struct CertificateCommand: ParsableCommand {
 
         func run() throws {
             let subject = try CertificateSubject(
-                key: givenName, site, chainFile: place.chainFile, state: directory.state, options, acceptsDomain: false)
+                for: .change, key: givenName, site, chainFile: place.chainFile, state: directory.state, options,
+                isKey: true)
             let (content, chain) = try read()
             let certificate = chain[0]
             let new = try CertificateChain(certificate, candidates: chain)
@@ -60,7 +61,8 @@ struct CertificateCommand: ParsableCommand {
                 throw CommandFailure(.refused, "the certificate in \(file) is revoked", remedy: "Request a new one.")
             }
             guard site.site == nil, subject.store.chainFile == nil else { return try store(new, for: subject) }
-            let (view, isChanged) = try options.withKeyManager { kms -> (KeyView, Bool) in
+            let (view, isChanged) = try options.withKeyManager(.change) { kms -> (KeyView, Bool) in
+                try checkName(for: new, kms)
                 guard let objectName = kms.certificateName(ofKey: name), objectName != name,
                     let key = try kms.existing(name), key.isPrivateKey, key.name == name
                 else { return try storeObject(new, labeledLike: nil, subject, kms) }
@@ -72,7 +74,7 @@ struct CertificateCommand: ParsableCommand {
             }
             let facts = CertificateFacts(der: certificate.der)
             if let objection = facts?.objection { Output.note("the certificate \(objection)") }
-            KeyFileInput.noteOthers(than: certificate.der, in: content, file)
+            KeyFileInput.noteOthers(than: new.der, in: content, file)
             if !content.privateKeys.isEmpty || content.isLocked {
                 let hint =
                     ". To import: kmsctl key import NAME --file \(file). Then delete the file if nothing else needs it"
@@ -82,6 +84,29 @@ struct CertificateCommand: ParsableCommand {
             try Output.show(view, changed: isChanged, asJSON: options.json) {
                 isChanged ? view.text : Output.printable("\(name) is unchanged: it already has this chain.")
             }
+        }
+
+        /// A site serves only the chain of its key, and no object with another name.
+        private func checkName(for new: CertificateChain, _ kms: any KeyManager) throws {
+            let old = try kms.existing(name)
+            guard kms.storesChains, old?.isPrivateKey != true else { return }
+            if !site.lookup(for: .read, state: directory.state, options).sites(withDomain: name).isEmpty {
+                let advice = "For the site, run `kmsctl cert import --site \(name.shellWord) --file \(file.shellWord)`."
+                guard old != nil else {
+                    throw CommandFailure(
+                        kms.hasPagedInventory ? .refused : .notFound,
+                        "\(name) is a site, which would not serve an object with that name; nothing was stored",
+                        remedy: advice)
+                }
+                return Output.note("warning: the site \(name) does not serve this object. \(advice)")
+            }
+            guard old == nil, kms.hasPagedInventory, try ownerName(kms).flatMap(kms.existing) == nil,
+                let owner = try? kms.inventory().first(where: { $0.isPrivateKey && new.isFor($0) })?.originalName,
+                (try? kms.chain(ofKey: owner))?.notes.site != nil
+            else { return }
+            Output.note(
+                "warning: no site serves an object named \(name). The certificate is for the key \(owner). For its site, run `kmsctl cert import --site \(owner.shellWord) --file \(file.shellWord)`"
+            )
         }
 
         private func storeObject(
@@ -163,7 +188,7 @@ struct CertificateCommand: ParsableCommand {
             if let path, !replace, site.site == nil, !PrivateFile.isMissingOrEmpty(path) {
                 throw CommandFailure(.refused, "\(path) exists", cause: .refusal(.nameTaken), remedy: "Use --replace.")
             }
-            let isChanged: Bool = try subject.withKMS(.write) { kms in
+            let isChanged: Bool = try subject.withKMS(.change) { kms in
                 guard path != nil || kms.storesChains else {
                     throw CommandFailure(
                         .refused, "kmsctl stores no certificates in this KMS",

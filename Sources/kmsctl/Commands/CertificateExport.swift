@@ -16,7 +16,7 @@ struct CertificateExport: ParsableCommand {
     @OptionGroup var downgrade: DowngradeOption
 
     func run() throws {
-        let subject = try choice.subject(options)
+        let subject = try choice.subject(for: .read, options)
         let chain = try subject.withKMS(.read) { try choice.chain(of: subject, $0) }
         let pem = String(decoding: try chain.pem(), as: UTF8.self)
         guard let output, output != "-" else {

@@ -20,14 +20,8 @@ struct CertificateList: ParsableCommand {
     func validate() throws { try site.validate(key: key) }
 
     func run() throws {
-        var subjects = try CertificateSubject.sites(
-            domain: key, site, chainFile: place.chainFile, state: directory.state, options)
-        if subjects.isEmpty {
-            subjects = [
-                try .init(
-                    key: key, site, chainFile: place.chainFile, state: directory.state, options, acceptsDomain: false)
-            ]
-        }
+        let subjects = try CertificateSubject.all(
+            for: .read, key: key, site, chainFile: place.chainFile, state: directory.state, options)
         let listings = try subjects.map(listing)
         try Output.show(listings.flatMap(\.views), asJSON: options.json) {
             guard subjects.count > 1 else { return listings.map(\.text).joined() }

@@ -52,8 +52,9 @@ struct CertificateRenew: ParsableCommand {
     func run() throws {
         let hasOwnOptions = !legoOptions.isEmpty || Self.hasUnit(for: key)
         let subject = try CertificateSubject(
-            key: key, site, chainFile: store.chainFile, state: directory.state, options, needsCA: !hasOwnOptions,
-            acceptsDomain: !hasOwnOptions)
+            for: .change, key: key, site, chainFile: store.chainFile, state: directory.state, options,
+            needsCA: !hasOwnOptions,
+            isKey: hasOwnOptions)
         let order = RenewalOrder(subject: subject, settings: settings, isTest: dryRun, options: options, report: report)
         if !legoOptions.isEmpty { return try order.run(subject.job(with: legoOptions)) }
         if subject.needsUnitOptions(hasUnit: Self.hasUnit(for: subject.key)) {

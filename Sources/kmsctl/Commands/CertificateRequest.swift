@@ -25,7 +25,7 @@ struct CertificateRequest: ParsableCommand {
         try place.check()
         let file = try place.file()
         if let file { try PrivateFile.checkContent(of: file, isOnly: "a CSR", labels: ["CERTIFICATE REQUEST"]) }
-        let subject = try CertificateSubject(key: key, site, chainFile: nil, state: nil, options)
+        let subject = try CertificateSubject(for: .read, key: key, site, chainFile: nil, state: nil, options)
         let pem = try subject.withKMS(.read) { kms in
             try kms.requireSigningLogin()
             let signer = try kms.signingKey(subject.key)

@@ -46,7 +46,7 @@ struct CertificateRevoke: ParsableCommand {
 
     func run() throws {
         let subject = try choice.subject(
-            options, state: directory.state, needsCA: legoOptions.isEmpty && !Self.hasUnit(for: choice.key))
+            for: .stop, options, state: directory.state, needsCA: legoOptions.isEmpty && !Self.hasUnit(for: choice.key))
         let name = subject.key
         if legoOptions.isEmpty, subject.needsUnitOptions(hasUnit: Self.hasUnit(for: name)) {
             return try Self.withUnitOptions(

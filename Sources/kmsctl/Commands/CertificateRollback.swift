@@ -21,12 +21,12 @@ struct CertificateRollback: ParsableCommand {
     @OptionGroup var directory: StateOption
 
     func run() throws {
-        let subject = try choice.subject(options, state: directory.state)
+        let subject = try choice.subject(for: .change, options, state: directory.state)
         let name = subject.key
         let store = subject.store
         if store.isRemote { try store.checkWritable() }
         let rules = try CertificateRules()
-        let (chain, isChanged) = try subject.withKMS(.write) { kms in
+        let (chain, isChanged) = try subject.withKMS(.change) { kms in
             let (old, current) = (
                 try choice.chain(of: subject, kms, defaultsToPrevious: true), try store.read(name, kms)
             )

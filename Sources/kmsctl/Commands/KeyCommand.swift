@@ -32,16 +32,13 @@ struct KeyCommand: ParsableCommand {
         var publicKey: Bool = false
 
         func run() throws {
-            let key: KeyView
-            do {
-                key = try options.withKeyManager { kms in
-                    try kms.refuseRenewerRecord(named: name)
-                    return kms.viewWithSite(try kms.key(name))
-                }
-            } catch let failure as CommandFailure where name.contains(".") && failure.code != .unreachable {
-                let sites = CertificateSubject.search(domain: name, try .parse([]), state: nil, options)
-                guard let site = try CertificateSubject.only(sites, named: name) else { throw failure }
-                key = try site.connect(.read).closing { $0.viewWithSite(try $0.key(site.key)) }
+            let lookup = NameLookup(for: .read, options)
+            let key = try lookup.reading(name) { name, kms in
+                try kms.refuseRenewerRecord(named: name)
+                return kms.viewWithSite(try kms.key(name))
+            }
+            if key.isCertificate, let site = lookup.sites(withDomain: name).first {
+                Output.note("the site \(name) does not use this object. Its key is \(site.key)")
             }
             guard publicKey else { return try Output.show(key, asJSON: options.json) { key.text } }
             guard let der = key.pub_key.flatMap({ Data(base64Encoded: $0) }) else {

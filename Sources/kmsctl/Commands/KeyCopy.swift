@@ -55,7 +55,7 @@ struct KeyCopy: ParsableCommand {
         Environment.disableCoreDumps()
         var other = options
         (other.slot, other.endpoint, other.caFile, other.apiKeyFile) = (to, nil, nil, nil)
-        let target = try other.target(for: .keys)
+        let target = try other.target(for: .keys(.change))
         let source = try AdminClient.connect(sourceOptions(besides: target))
         defer { source.close() }
         guard !target.slot.endpoints.contains(source.node) || target.slot.label != source.target.slot.label else {
@@ -83,7 +83,7 @@ struct KeyCopy: ParsableCommand {
     /// If the destination is the first slot, the source is the KMS of the login.
     private func sourceOptions(besides destination: Target) throws -> ConnectionOptions {
         guard options.slot == nil, options.endpoint ?? options.endpointVariable == nil, options.apiKeyFile == nil,
-            (try? options.target(for: .keys))?.slot.endpoints == destination.slot.endpoints
+            (try? options.target(for: .keys(.read)))?.slot.endpoints == destination.slot.endpoints
         else { return options }
         guard let login = try UserSession.load(), !destination.slot.endpoints.contains(login.endpoint) else {
             throw CommandFailure(

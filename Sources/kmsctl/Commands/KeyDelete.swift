@@ -2,6 +2,7 @@ import ArgumentParser
 import CommandSupport
 import FortanixAPI
 import KMSAdmin
+import KMSSites
 
 struct KeyDelete: ParsableCommand {
     static var configuration: CommandConfiguration {
@@ -32,9 +33,11 @@ struct KeyDelete: ParsableCommand {
         throw ValidationError("--after must be between 1s and 365d.")
     }
 
-    func run() throws {
+    func run() throws { try NameLookup(for: .read, options).changing(names, delete) }
+
+    private func delete() throws {
         guard let seconds = after?.seconds else {
-            return try options.withKeyManager { try run(.delete, in: $0, when: " for ever") }
+            return try options.withKeyManager(.stop) { try run(.delete, in: $0, when: " for ever") }
         }
         let client = try AdminClient.connect(options)
         defer { client.close() }
@@ -49,11 +52,20 @@ struct KeyDelete: ParsableCommand {
         try kms.use(of: key, allVersions: key.kid != target.id).permitDeletion(of: target.name, isFinal: true)
     }
 
+    /// The deletion's own notice names only the servers that use the key for a site.
+    private func noteOtherUsers(of target: KeyTarget, in kms: any KeyManager) throws {
+        guard kms.serversNotice(of: target) == nil, let key = try kms.existing(target.id),
+            case .used(let servers) = try kms.use(of: key, allVersions: false)
+        else { return }
+        Output.note("warning: these servers still use \"\(target.name)\": \(Output.firstFew(servers))")
+    }
+
     private func run(_ change: KeyChange, in kms: any KeyManager, when: String) throws {
         try versions.run(change, keys: names, in: kms, options) { keys in
             if isFinal, !force { try keys.forEach { try requireUnused($0, in: kms) } }
             let things = try keys.map { key in
                 let notice = try kms.deletionNotice(of: key)
+                if !isFinal, !options.json { try noteOtherUsers(of: key, in: kms) }
                 return Deletion(kind: "key", id: key.id, name: key.name, path: "", idKey: "kid", notice: notice)
             }
             try deletion.confirm(things, when: when, options)

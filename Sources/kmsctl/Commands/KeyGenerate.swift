@@ -128,7 +128,7 @@ struct KeyGenerate: ParsableCommand {
         request.keyOps = operations.ofKey(type.object, request.ellipticCurve, isPrivate: true)
         try padding.apply(to: &request)
         request = object.request(request, name: name)
-        let (key, isNew) = try options.withKeyManager { kms -> (KeyView, Bool) in
+        let (key, isNew) = try options.withKeyManager(.change) { kms -> (KeyView, Bool) in
             let old: Sobject? = try existing.key(request, group: object.group, in: kms)
             if let old { return (kms.view(old), false) }
             let new = try kms.generate(try kms.request(request, group: object.group))

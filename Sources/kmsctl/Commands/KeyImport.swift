@@ -71,7 +71,7 @@ struct KeyImport: ParsableCommand {
             material.objType ?? .rsa, material.ellipticCurve, isPrivate: key.isPrivate)
         try padding.apply(to: &material)
         let certificate = try certificate(key, of: content)
-        let client = try options.target(for: .keys).connect(options)
+        let client = try options.target(for: .keys(.change)).connect(options)
         defer { client.close() }
         material = object.request(material, name: name)
         if let old = try existing.key(material, group: object.group, publicKey: key.publicKeyInfo, in: client) {
@@ -103,7 +103,7 @@ struct KeyImport: ParsableCommand {
         let made = try client.create(
             request, with: try client.request(object.request(second, name: certificateName), group: object.group))
         object.noteDuplicateID(of: made.key, in: client)
-        KeyFileInput.noteOthers(than: certificate.der, in: content, file)
+        KeyFileInput.noteOthers(than: chain.der, in: content, file)
         let hasMore = content.privateKeys.count > 1 || content.certificates.count > 1
         try show(client.view(made.key), with: client.view(made.certificate), hasMore: hasMore)
     }
@@ -113,7 +113,7 @@ struct KeyImport: ParsableCommand {
         material.keyOps = operations.ofKey(type.object, isPrivate: true)
         try padding.apply(to: &material)
         try show(
-            try options.withKeyManager {
+            try options.withKeyManager(.change) {
                 $0.view(try $0.create(try $0.request(object.request(material, name: name), group: object.group)))
             })
     }

@@ -13,9 +13,11 @@ struct KeyList: ParsableCommand {
     @OptionGroup var options: ConnectionOptions
     @Option(help: "Show only objects in this group (name or ID).")
     var group: String?
+    @Flag(help: "Show each version and certificate in its own row, with its IDs. --json always does.")
+    var all: Bool = false
 
     func run() throws {
-        let target = try options.target(for: group == nil ? .keys : .administration)
+        let target = try options.target(for: group == nil ? .keys(.read) : .administration)
         if !target.slot.hasFortanixAPI {
             let other = try OtherKMS(target, options)
             defer { other.close() }
@@ -47,6 +49,10 @@ struct KeyList: ParsableCommand {
     }
 
     private func text(_ views: [KeyView]) -> String {
+        all || views.isEmpty ? wholeTable(views) : FoldedKeyTable(views).text
+    }
+
+    private func wholeTable(_ views: [KeyView]) -> String {
         // Only objects that PKCS#11 programs made have labels of their own, and then they matter.
         let hasLabels = views.contains { $0.label != $0.name }
         var table = Table(

@@ -1,6 +1,7 @@
 import ArgumentParser
 import CommandSupport
 import KMSAdmin
+import KMSSites
 import KMSSupport
 
 extension KeyCommand {
@@ -20,7 +21,7 @@ extension KeyCommand {
         }
 
         @OptionGroup var options: ConnectionOptions
-        @Argument(help: "Name or key ID (kid) of the private key.")
+        @Argument(help: "Name or key ID (kid) of the private key, or a site's domain.")
         var name: String
         @OptionGroup var place: OutputOption
 
@@ -32,7 +33,7 @@ extension KeyCommand {
 
         func run() throws {
             try place.check()
-            let key = try options.withKeyManager { kms in
+            let key = try NameLookup(for: .read, options).reading(name) { name, kms in
                 try kms.refuseRenewerRecord(named: name)
                 return kms.view(try kms.key(name))
             }

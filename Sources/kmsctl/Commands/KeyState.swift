@@ -13,6 +13,10 @@ extension KeyCommand {
         @OptionGroup var options: ConnectionOptions
         @Argument(help: "Name or key ID (kid) of the key.")
         var name: String
+
+        func withKMS<Value>(_ effect: Need.Effect, _ body: (any KeyManager) throws -> Value) throws -> Value {
+            try NameLookup(for: .read, options).changing([name]) { try options.withKeyManager(effect, body) }
+        }
     }
 
     /// The question before a change that can interrupt a site. Scripts are not asked.
@@ -41,7 +45,7 @@ extension KeyCommand {
         @OptionGroup var prompt: Prompt
 
         func run() throws {
-            try key.options.withKeyManager { kms in
+            try key.withKMS(.stop) { kms in
                 try versions.run(.disable, keys: [key.name], in: kms, key.options) { keys in
                     if !key.options.json || prompt.isShown {
                         keys.compactMap(kms.serversNotice).forEach(Output.note)
@@ -59,7 +63,7 @@ extension KeyCommand {
         @OptionGroup var versions: VersionsOption
 
         func run() throws {
-            try key.options.withKeyManager {
+            try key.withKMS(.change) {
                 try versions.run(.enable, keys: [key.name], in: $0, key.options)
             }
         }
@@ -81,7 +85,7 @@ extension KeyCommand {
         }
 
         func run() throws {
-            let (view, steps) = try key.options.withKeyManager { kms -> (KeyView, String?) in
+            let (view, steps) = try key.withKMS(.change) { kms -> (KeyView, String?) in
                 try kms.refuseRenewerRecord(named: key.name)
                 if prompt.isShown {
                     let target = KeyTarget(id: try kms.key(key.name).keyID.text, name: key.name)
@@ -118,7 +122,9 @@ extension KeyCommand {
 
         func validate() throws { if !yes { try Confirmation(verb: "revoke").requireTerminal() } }
 
-        func run() throws {
+        func run() throws { try NameLookup(for: .read, key.options).changing([key.name], revoke) }
+
+        private func revoke() throws {
             let client = try AdminClient.connect(key.options)
             defer { client.close() }
             let change = KeyChange.revoke(isCompromised: compromised)

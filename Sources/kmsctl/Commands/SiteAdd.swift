@@ -106,7 +106,7 @@ struct SiteAdd: ParsableCommand {
         settings.source = order.csr == nil ? challenge.map { $0 == .dns ? .dns : .http } : .csr
         settings.acmeServer = acmeServer
         let fleet: FleetAccess = try FleetAccess(
-            options, state: order.directory.state, site: key ?? names.first?.text ?? "", group: group)
+            for: .change, options, state: order.directory.state, site: key ?? names.first?.text ?? "", group: group)
         var wait: SiteWait = order.siteWait
         wait.allowsDowngrade = downgrade.allowDowngrade
         let done: SiteAddition.Result = try SiteAddition(settings, fleet).run(wait)

@@ -25,7 +25,8 @@ struct SiteCAA: ParsableCommand {
     @OptionGroup var options: ConnectionOptions
 
     func run() throws {
-        let records = try CertificateSubject.all(named: name, nginx, state: directory.state, options).flatMap {
+        let records = try CertificateSubject.all(for: .read, site: name, nginx, state: directory.state, options).flatMap
+        {
             subject in
             guard let job = try subject.job() else { throw subject.lackOfJob }
             return try job.caaRecords()

@@ -84,13 +84,11 @@ struct SiteListCommand: ParsableCommand {
 
     /// Without a login, root on a renewer's machine sees the groups that it renews.
     private func findings() throws -> Findings {
-        do {
-            return try options.connect(for: .fleet(group: group)).closing {
-                try find($0, group.flatMap($0.id(ofGroup:)))
-            }
-        } catch let failure as CommandFailure {
-            var renewers = try FleetAccess.substitutes(
-                among: Renewer.all(state: directory.state, options), after: failure, options, group: group)
+        try CommandAccess(options, state: directory.state).onSites(.read, group: group) { session in
+            let kms = try session.get()
+            return try find(kms, group.flatMap(kms.id(ofGroup:)))
+        } asRenewers: { all, _ in
+            var renewers = all
             if renewers.count > 1, let name = names.first {
                 renewers = try renewers.filter { try !GroupContents($0.session.get()).sites(named: name).isEmpty }
                 if renewers.isEmpty { throw FleetTable.noSite(name) }
@@ -124,7 +122,7 @@ struct SiteListCommand: ParsableCommand {
     private func chosen(_ sites: [FleetTable.Site]) throws -> [FleetTable.Site] {
         var keys: Set<String> = []
         for name in names {
-            let matches: [FleetTable.Site] = sites.filter { FleetTable.isSite($0.key, $0.names, named: name) }
+            let matches: [FleetTable.Site] = sites.filter { SiteMatch(name, key: $0.key, names: $0.names) != nil }
             guard !matches.isEmpty else { throw FleetTable.noSite(name) }
             keys.formUnion(matches.map(\.key))
         }
@@ -159,6 +157,10 @@ struct SiteListCommand: ParsableCommand {
         }
         let unknown: [String] = found.servers.filter { $0.role == .server && $0.last_report == nil }.map(\.name)
         if !unknown.isEmpty { lines.append("These servers have never reported: \(Output.firstFew(unknown)).") }
+        let restored = found.servers.filter { $0.role == .server && $0.predates_restore == true }.map(\.name)
+        if !restored.isEmpty {
+            lines.append("What these servers serve is unknown since the restore: \(Output.firstFew(restored)).")
+        }
         if !found.hasServers, !found.rows.isEmpty { lines.append("To see what the servers serve, add --connect HOST.") }
         let details: [ServingRow] = found.rows.flatMap { $0.servings ?? [] }.filter {
             !names.isEmpty || $0.standing == .stale || $0.standing == .failing

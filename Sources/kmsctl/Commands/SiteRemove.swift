@@ -36,9 +36,11 @@ struct SiteRemove: ParsableCommand {
     func run() throws { try FleetAccess.changing(remove) }
 
     private func remove() throws {
-        let fleet: FleetAccess = try subject.fleet(options, state: nil)
+        let fleet: FleetAccess = try subject.fleet(for: .stop, options, state: nil)
         let found = try fleet.sites(named: name)
-        if let first = found.first, !found.contains(where: isNamed) { throw furtherName(of: first, fleet) }
+        if let first = found.first, found.allSatisfy({ $0.match(name) == .furtherName }) {
+            throw furtherName(of: first, fleet)
+        }
         let site = try fleet.findSite(named: name)
         guard !fleet.actsAsRenewer else { throw CommandFailure.notLoggedIn("only an administrator can remove a site") }
         let kms: any KeyManager = try fleet.kms()
@@ -83,8 +85,6 @@ struct SiteRemove: ParsableCommand {
                 .printableText
         }
     }
-
-    private func isNamed(_ site: StoredSite) -> Bool { name == site.key || name.lowercased() == site.mainName }
 
     private func furtherName(of site: StoredSite, _ fleet: FleetAccess) -> CommandFailure {
         CommandFailure(

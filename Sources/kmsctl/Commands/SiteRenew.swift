@@ -33,7 +33,7 @@ struct SiteRenew: ParsableCommand {
     @OptionGroup var options: ConnectionOptions
 
     func run() throws {
-        let subjects = try CertificateSubject.all(named: name, nginx, state: directory.state, options)
+        let subjects = try CertificateSubject.all(for: .change, site: name, nginx, state: directory.state, options)
         // Nothing is ordered unless all of the site's certificates can be.
         var orders: [(job: RenewalJob, order: RenewalOrder)] = []
         for subject in subjects {

@@ -54,7 +54,7 @@ struct SiteRotate: ParsableCommand {
 
     private func rotate() throws {
         try order.checkPlace()
-        let fleet: FleetAccess = try subject.fleet(options, state: order.directory.state)
+        let fleet: FleetAccess = try subject.fleet(for: .change, options, state: order.directory.state)
         let site: StoredSite = try fleet.site(named: subject.name)
         let rotation: SiteRotation = try SiteRotation(site, fleet, order.siteWait)
         let resumes: Bool = compromised && !again && rotation.meansRecordedTheft
@@ -82,7 +82,7 @@ struct SiteRotate: ParsableCommand {
                     "Store one for the CSR of --csr with `\(try fleet.importCommand(for: site.key))`, and repeat this command."
             )
         }
-        if compromised, let fallback = (try? options.target(for: .keys))?.slot.fallback {
+        if compromised, let fallback = (try? options.target(for: .keys(.read)))?.slot.fallback {
             Output.note("the fallback \"\(fallback)\" has its own copy of the old key; stop it there, with --slot")
         }
         let result: Result = Result(
@@ -108,6 +108,7 @@ struct SiteRotate: ParsableCommand {
         }
         if order.csr != nil { try fleet.kms().requireSigningLogin() }
         guard compromised, !rotation.isManual, fleet.localRenewer(of: site) == nil else { return }
+        if let damage = fleet.access.damage.first { throw damage }
         throw CommandFailure(
             .input, "this machine lacks the ACME account that revokes the certificates of \(site.title)",
             remedy: "Run this command as root on the renewer, \(fleet.renewer(of: site)?.host ?? "").")

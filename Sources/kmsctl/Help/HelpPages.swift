@@ -74,7 +74,7 @@ enum HelpPages {
     private static var exitCodes: String {
         """
         0   success
-        1   the KMS rejected the request
+        1   the KMS or kmsctl refused the request
         2   a local file, key or setting is unusable, output cannot be written,
             or something needs attention
         3   the KMS is unreachable, untrusted or unavailable

@@ -3,6 +3,7 @@ import CommandSupport
 import FortanixAPI
 import FoundationEssentials
 import KMSAdmin
+import KMSClient
 import KMSSupport
 import KMSTransport
 
@@ -28,8 +29,11 @@ struct LoginCommand: ParsableCommand {
                 """)
     }
 
-    @Option(help: ArgumentHelp("The user's email address.", valueName: "email"))
-    var user: String
+    @Option(
+        name: .customLong("user"),
+        help: ArgumentHelp("The user's email address. Default: that of the last login to this KMS.", valueName: "email")
+    )
+    var givenUser: String?
 
     @Option(help: ArgumentHelp("File with the password (- for standard input).", valueName: "file"))
     var passwordFile: String?
@@ -45,16 +49,28 @@ struct LoginCommand: ParsableCommand {
             throw ValidationError("Only one of the password and the code can be read from standard input.")
         }
         // In Basic authentication the first colon ends the name.
-        guard !user.isEmpty, !user.contains(":") else { throw ValidationError("--user must be an email address.") }
+        if let givenUser, givenUser.isEmpty || givenUser.contains(":") {
+            throw ValidationError("--user must be an email address.")
+        }
+    }
+
+    private func user(at target: Target) throws -> String {
+        if let givenUser { return givenUser }
+        guard let last = try UserSession.load(), target.slot.endpoints.contains(last.endpoint) else {
+            throw ValidationError("Specify --user: there is no earlier login to this KMS.")
+        }
+        return last.user
     }
 
     func run() throws {
         // A login that cannot be kept would be a token that nobody ends.
         let path = try UserSession.path()
         if PrivateFile.exists(path) { try PrivateFile.checkPlace(path) }
+        if givenUser == nil, !PrivateFile.exists(path) { throw ValidationError("Specify --user.") }
         let target = try options.target(for: .login)
+        let user = try user(at: target)
         let client = try AdminClient(target, options: options)
-        let answer = try authenticate(client)
+        let answer = try authenticate(user, client)
         guard !answer.needsSecondFactor else {
             try? client.send(.post, "/sys/v1/session/terminate", doing: "ending the session")
             throw CommandFailure(
@@ -87,8 +103,8 @@ struct LoginCommand: ParsableCommand {
         ) { "Logged in at \(saved.endpoint) as \(user). The session is in \(path)." }
     }
 
-    private func authenticate(_ client: AdminClient) throws -> AuthResponse {
-        for password in try passwords() {
+    private func authenticate(_ user: String, _ client: AdminClient) throws -> AuthResponse {
+        for password in try passwords(of: user) {
             var plain = Array("\(user):".utf8) + Array(password.text.utf8)
             defer { plain.withUnsafeMutableBytes { Secret.wipe($0) } }
             do {
@@ -104,7 +120,7 @@ struct LoginCommand: ParsableCommand {
     }
 
     /// Nearly always one: a file may have been taken for something else when the password was set.
-    private func passwords() throws -> [Secret] {
+    private func passwords(of user: String) throws -> [Secret] {
         if let passwordFile { return try SecretInput.readings(passwordFile, what: "the password") }
         if let password = Environment.value("KMSCTL_PASSWORD") { return [Secret(password)] }
         guard let password = Terminal.askSecret("Password of \(Output.printable(user)): "), !password.isEmpty else {

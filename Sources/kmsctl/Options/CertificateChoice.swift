@@ -15,9 +15,11 @@ struct CertificateChoice: ParsableArguments {
     var previous: Bool = false
     @OptionGroup var place: ChainFileOption
 
-    func subject(_ options: ConnectionOptions, state: String? = nil, needsCA: Bool = false) throws -> CertificateSubject
+    func subject(for effect: Need.Effect, _ options: ConnectionOptions, state: String? = nil, needsCA: Bool = false)
+        throws -> CertificateSubject
     {
-        try CertificateSubject(key: key, site, chainFile: place.chainFile, state: state, options, needsCA: needsCA)
+        try CertificateSubject(
+            for: effect, key: key, site, chainFile: place.chainFile, state: state, options, needsCA: needsCA)
     }
 
     func validate() throws {

@@ -18,6 +18,10 @@ struct CertificateSiteOption: ParsableArguments {
     var site: String?
     @OptionGroup var nginx: NginxOption
 
+    func lookup(for effect: Need.Effect, state: String?, _ options: ConnectionOptions) -> NameLookup {
+        NameLookup(for: effect, options, nginxConf: nginx.nginxConf, state: state)
+    }
+
     func validate(key: String?) throws {
         guard (key == nil) != (site == nil) else {
             throw ValidationError("Specify either a name in the KMS or --site.")
@@ -28,8 +32,6 @@ struct CertificateSiteOption: ParsableArguments {
 
 /// What a `cert` command works on. Its options take precedence over what the site records.
 struct CertificateSubject {
-    enum Access { case read, write }
-
     private enum Place {
         /// A site of this machine.
         case local(Site, LocalNginx)
@@ -57,28 +59,79 @@ struct CertificateSubject {
         renewer?.folder.path ?? givenState ?? site?.stateDirectory ?? RenewalState.defaultDirectory
     }
 
+    /// What --site or the argument selects. A domain can have several certificates.
+    ///
     /// - Parameters:
     ///   - needsCA: without lego's options, the key of an adopted site also selects that site.
-    ///   - acceptsDomain: whether `key` selects a site, if no key has that name.
+    ///   - isKey: whether the argument can only be the name of an object.
+    static func all(
+        for effect: Need.Effect, key: String?, _ choice: CertificateSiteOption, chainFile: String?, state: String?,
+        _ options: ConnectionOptions, needsCA: Bool = false, isKey: Bool = false
+    ) throws -> [CertificateSubject] {
+        let lookup = choice.lookup(for: effect, state: state, options)
+        let name = choice.site ?? key ?? ""
+        var meaning = NameLookup.Meaning.key(name)
+        if choice.site != nil {
+            meaning = .sites(try lookup.sites(named: name, onlyLocal: chainFile != nil))
+        } else if !isKey, chainFile == nil {
+            meaning = try lookup.certificateOwner(named: name)
+        }
+        switch meaning {
+        case .sites(let sites):
+            let subjects = try sites.map {
+                try CertificateSubject($0, named: name, lookup, chainFile: chainFile, state: state, options)
+            }
+            for subject in subjects { try subject.checkServed() }
+            return subjects
+        case .key(let key):
+            var place = Place.key
+            let isAdoptedFile = chainFile.map { PrivateFile.exists(Path.parent(of: $0) + "/sites.json") }
+            if isAdoptedFile ?? needsCA, let nginx = try LocalNginx.ifReadable(),
+                let site = adoptedSite(key: key, chainFile: chainFile, in: nginx)
+            {
+                place = .local(site, nginx)
+            }
+            var subject = CertificateSubject(
+                place, key: key, siteName: nil, chainFile: chainFile, state: state, options)
+            if needsCA { try subject.findRenewer(lookup) }
+            return [subject]
+        }
+    }
+
+    /// The same for a command that needs exactly one certificate.
     init(
-        key: String?, _ choice: CertificateSiteOption, chainFile: String?, state: String?, _ options: ConnectionOptions,
-        needsCA: Bool = false, acceptsDomain: Bool = true
+        for effect: Need.Effect, key: String?, _ choice: CertificateSiteOption, chainFile: String?, state: String?,
+        _ options: ConnectionOptions, needsCA: Bool = false, isKey: Bool = false
     ) throws {
-        let found = try Self.sites(
-            domain: acceptsDomain ? key : nil, choice, chainFile: chainFile, state: state, options)
-        if let subject = try Self.only(found, named: choice.site ?? key ?? "") {
-            self = subject
-            return
+        let found = try Self.all(
+            for: effect, key: key, choice, chainFile: chainFile, state: state, options, needsCA: needsCA, isKey: isKey)
+        guard found.count == 1, let subject = found.first else {
+            throw NameLookup.ambiguity(of: choice.site ?? key ?? "", among: found.map { $0.site?.name ?? $0.key })
         }
-        var place = Place.key
-        let isAdoptedFile = chainFile.map { PrivateFile.exists(Path.parent(of: $0) + "/sites.json") }
-        if isAdoptedFile ?? needsCA, let nginx = try LocalNginx.ifReadable(),
-            let site = Self.adoptedSite(key: key, chainFile: chainFile, in: nginx)
-        {
-            place = .local(site, nginx)
+        self = subject
+    }
+
+    /// The certificates of the site that a `site` command names. There is at least one.
+    static func all(
+        for effect: Need.Effect, site name: String, _ nginx: NginxOption, state: String?, _ options: ConnectionOptions
+    ) throws -> [CertificateSubject] {
+        let lookup = NameLookup(for: effect, options, nginxConf: nginx.nginxConf, state: state)
+        return try lookup.sites(named: name).map {
+            try CertificateSubject($0, named: name, lookup, chainFile: nil, state: state, options)
         }
-        self.init(place, key: key ?? "", siteName: nil, chainFile: chainFile, state: state, options)
-        if needsCA { try findRenewer() }
+    }
+
+    private init(
+        _ found: NameLookup.FoundSite, named name: String, _ lookup: NameLookup, chainFile: String?, state: String?,
+        _ options: ConnectionOptions
+    ) throws {
+        let place: Place =
+            switch found {
+            case .local(let site, let nginx): .local(site, nginx)
+            case .stored(let site, let fleet): .stored(site, fleet)
+            }
+        self.init(place, key: found.key, siteName: name, chainFile: chainFile, state: state, options)
+        try findRenewer(lookup)
     }
 
     private init(
@@ -99,102 +152,13 @@ struct CertificateSubject {
         }
     }
 
-    /// The certificates that --site or a domain selects; none if the command names a key.
-    static func sites(
-        domain: String?, _ choice: CertificateSiteOption, chainFile: String?, state: String?,
-        _ options: ConnectionOptions
-    ) throws -> [CertificateSubject] {
-        var found: [CertificateSubject] = []
-        if let name = choice.site {
-            found = try all(named: name, choice.nginx, chainFile: chainFile, state: state, options)
-        } else if let domain, chainFile == nil, try isDomain(domain, options) {
-            found = search(domain: domain, choice.nginx, state: state, options)
-        }
-        for subject in found { try subject.checkServed() }
-        return found
-    }
-
-    /// The certificates of the site with this domain; none if there is no such site.
-    ///
-    /// A failed search only warns, because the command can still take the domain as the name of a key or a chain.
-    static func search(
-        domain: String, _ option: NginxOption, state: String?, _ options: ConnectionOptions
-    ) -> [CertificateSubject] {
-        do {
-            return try all(named: domain, option, state: state, options)
-        } catch {
-            let cause = CommandFailure(error)
-            if cause.code != .notFound {
-                Output.noteOnce("warning: the sites were not searched for \(domain). \(cause.sentence)")
-            }
-            return []
-        }
-    }
-
-    /// The certificates of the site with this name, on this machine or else in the KMS. There is at least one.
-    static func all(
-        named name: String, _ option: NginxOption, chainFile: String? = nil, state: String?,
-        _ options: ConnectionOptions
-    ) throws -> [CertificateSubject] {
-        // A renewal machine needs no NGINX.
-        let nginx = option.nginxConf == nil && NginxProgram() == nil ? .absent : try LocalNginx(path: option.nginxConf)
-        let places: [(key: String, place: Place)]
-        do {
-            places = try Inventory(nginx).sites(named: name).map { ($0.key ?? "", .local($0, nginx)) }
-        } catch let failure as CommandFailure where failure.code == .notFound && chainFile == nil {
-            let (sites, fleet) = try storedSites(named: name, state: state, options, localFailure: failure)
-            places = sites.map { ($0.key, .stored($0, fleet)) }
-        }
-        return try places.map { key, place in
-            var subject = CertificateSubject(
-                place, key: key, siteName: name, chainFile: chainFile, state: state, options)
-            try subject.findRenewer()
-            return subject
-        }
-    }
-
-    /// Fails if the name is ambiguous.
-    static func only(_ found: [CertificateSubject], named name: String) throws -> CertificateSubject? {
-        guard found.count > 1 else { return found.first }
-        throw CommandFailure(
-            .input, "\(name) has several certificates",
-            remedy: "Specify one of these instead: \(Output.firstFew(found.map { $0.site?.name ?? $0.key })).")
-    }
-
-    /// A key's name can have dots too, and then takes precedence.
-    private static func isDomain(_ name: String, _ options: ConnectionOptions) throws -> Bool {
-        guard name.contains(".") else { return false }
-        do {
-            return try options.withKeyManager { try $0.existing(name) == nil }
-        } catch let failure as CommandFailure where failure.code != .unreachable {
-            return true
-        }
-    }
-
-    private static func storedSites(
-        named name: String, state: String?, _ options: ConnectionOptions, localFailure: CommandFailure
-    ) throws -> ([StoredSite], FleetAccess) {
-        var failure = localFailure
-        do {
-            let fleet = try FleetAccess(options, state: state, site: name)
-            let sites = try fleet.sites(named: name)
-            if !sites.isEmpty { return (sites, fleet) }
-            failure.remedy = "\(localFailure.remedy ?? "") For those in the KMS, see `kmsctl site list`."
-        } catch let cause as CommandFailure where cause.code != .unreachable {
-            failure.remedy = "\(localFailure.remedy ?? "") The KMS was not searched. \(cause.sentence)"
-        }
-        throw failure
-    }
-
     // MARK: Renewal
 
-    private mutating func findRenewer() throws {
+    private mutating func findRenewer(_ lookup: NameLookup) throws {
         if case .stored(let site, let fleet) = place {
             renewer = fleet.localRenewer(of: site)
         } else if store.chainFile == nil {
-            renewer = try Renewer.all(state: givenState, options).first { [key] in
-                (try? $0.session.get().chain(ofKey: key))?.notes.site?.renewal == .renewer
-            }
+            renewer = try lookup.renewer(ofKey: key)
         }
     }
 
@@ -221,7 +185,7 @@ struct CertificateSubject {
             return try renewer.job(forKey: key, store.current(key, renewer.session.get()), orders: orders)
         }
         guard case .local(let site, let nginx) = place, site.timer != nil else { return nil }
-        return try LocalJobs(SiteHost(nginx, nil)).job(for: site) { try connect(.write) }
+        return try LocalJobs(SiteHost(nginx, nil)).job(for: site) { try connect(.change) }
     }
 
     /// The job with lego's options from the command line.
@@ -232,8 +196,8 @@ struct CertificateSubject {
         var job = RenewalJob(
             key: key, store: store, acme: acme,
             state: try RenewalState(directory: stateDirectory, key: key, scope: scope),
-            rules: try CertificateRules(), connect: { try connect(.write) })
-        job.kmsTime = { try? options.target(for: .keys).serverTime() }
+            rules: try CertificateRules(), connect: { try connect(.change) })
+        job.kmsTime = { try? options.target(for: .keys(.read)).serverTime() }
         return job
     }
 
@@ -324,43 +288,28 @@ struct CertificateSubject {
         throw CommandFailure.outdatedChain(ofKey: key, server: chain.notes.site?.adoptedBy)
     }
 
-    /// Connects with the credential of the command line, of the renewal unit, or of the module.
-    func connect(_ access: Access) throws -> any KeyManager {
+    func connect(_ effect: Need.Effect) throws -> any KeyManager {
         if case .stored(_, let fleet) = place { return try fleet.kms() }
-        if let renewer, options.apiKeyFile == nil { return try renewer.session.get() }
-        guard let site else { return try options.connect(for: .keys) }
-        var options = options
-        if let unit = try site.unitOptions {
-            unit.exportVariables()
-            options.slot = options.slot ?? unit.values(of: "--slot").last
-            options.endpoint = options.endpoint ?? unit.values(of: "--endpoint").last
-            options.caFile = options.caFile ?? unit.values(of: "--ca-file").last
-            options.apiKeyFile = options.apiKeyFile ?? unit.values(of: "--api-key-file").last
-            return try options.connect(for: .keys)
-        }
-        if options.slot == nil { options = options.asModule(slot: site.slot) }
-        // Without --site, a login takes precedence, as for any other key.
-        let prefersLogin = siteName == nil || (access == .write && store.chainFile == nil)
-        if prefersLogin, let target = try? options.target(for: .keys), case .user = target.credential {
-            return try target.connect(options)
-        }
-        return try options.connect(for: .module)
+        // A change of a chain file only reads the KMS.
+        let inKMS = store.chainFile == nil ? effect : .read
+        let need: Need = site == nil ? .keys(inKMS) : .local(inKMS, namesOnlyKey: siteName == nil)
+        return try CommandAccess.connect(for: need, site: site, renewer: renewer, options)
     }
 
-    func withKMS<Value>(_ access: Access, _ body: (any KeyManager) throws -> Value) throws -> Value {
-        if access == .write, let site, site.store == nil, store.chainFile == nil {
+    func withKMS<Value>(_ effect: Need.Effect, _ body: (any KeyManager) throws -> Value) throws -> Value {
+        if effect == .change, let site, site.store == nil, store.chainFile == nil {
             throw CommandFailure(
                 .input, "\(site.title) follows no stored chain",
                 remedy: "Replace \(site.certificateFile), and reload NGINX. See also `kmsctl nginx status`.")
         }
         do {
-            return try connect(access).closing { kms in
+            return try connect(effect).closing { kms in
                 if case .key = place, store.chainFile == nil, kms.storesChains {
                     Self.warnIfNotServed(try? kms.chain(ofKey: key), key: key, kms)
                 }
                 return try body(kms)
             }
-        } catch var failure as CommandFailure where failure.cause == .denied && access == .write && site != nil {
+        } catch var failure as CommandFailure where failure.cause == .denied && effect == .change && site != nil {
             failure.remedy =
                 "A web server can only sign. Run this command on the administrator's machine, with --site \(key.shellWord). Then run `kmsctl nginx sync` here."
             throw failure
@@ -372,6 +321,8 @@ struct CertificateSubject {
         guard isServedHere, case .local(let site, let nginx) = place else { return }
         var module = options
         module.apiKeyFile = nil
+        // The module has no slot for the administrator's variables.
+        if options.identityFacts(for: .keys(.read)).slot == .administrator { module.slot = nil }
         var settings = SiteSync.Options.deployment
         settings.renewal.allowsDowngrade = allowsDowngrade
         let outcomes = try nginx.whileLocked { nginx in

@@ -21,7 +21,7 @@ struct VersionsOption: ParsableArguments {
         for plan in plans { try report.print(try kms.apply(change, following: plan)) }
         if change.stopsKey { kms.noteThatRestoreUndoesThis() }
         if change.stopsKey, !options.json, let delay = kms.remedies.lateStop { Output.note(delay) }
-        if let fallback = (try? options.target(for: .keys))?.slot.fallback {
+        if let fallback = (try? options.target(for: .keys(.read)))?.slot.fallback {
             Output.note(
                 "the fallback \"\(fallback)\" has its own copy of each key; make the same change there, with --slot")
         }

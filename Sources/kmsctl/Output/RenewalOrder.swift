@@ -23,7 +23,8 @@ struct RenewalOrder {
             let isRenewed = try renewal.run()
             // The deployment makes this check afterwards. A renewer's machine has no slot.
             if !subject.isServedHere, !subject.isRenewedByLocalRenewer {
-                try FallbackSlot(of: options.target(for: .keys).slot, options)?.check(renewal.current, ofKey: key)
+                try FallbackSlot(of: options.target(for: .keys(.read)).slot, options)?.check(
+                    renewal.current, ofKey: key)
             }
             return RunReport.Event(name: isRenewed ? "renewed" : "unchanged")
         }

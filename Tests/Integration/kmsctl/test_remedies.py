@@ -9,6 +9,7 @@ from contextlib import ExitStack, suppress
 
 import pytest
 from kms import KMS, write_configuration
+from kmsd_api import Server
 from processes import Service, clean_environment, free_port, run, wait_until
 
 pytestmark = pytest.mark.slow
@@ -63,6 +64,27 @@ def test_host_name_that_is_not_in_the_certificate(diagnose, kms):
     step, code, _, remedy = diagnose(api_endpoint=f"https://127.0.0.2:{kms.port}")
     # kmsd listens on 127.0.0.1 only.
     assert (step, code) == ("tcp", 3) and not about_trust(remedy)
+
+
+def test_the_line_for_a_further_name_keeps_the_present_ones(binaries, kmsctl, tmp_path):
+    kms = Server(binaries.kmsd, tmp_path / "kms")
+    kms.initialize("--host", "kms.example.com")
+    kms.start()
+    try:
+        settings = write_configuration(tmp_path / "conf", kms.ca_file, api_endpoint=kms.url, tls_server_name="new.test")
+        login = ("login", "--user", kms.admin, "--endpoint", kms.url, "--ca-file", kms.ca_file)
+        variables = {"KMS_PKCS11_CONF": str(settings), "KMSCTL_PASSWORD": kms.password}
+        line = re.search("`(tls.names.*?)`", kmsctl(*login, **variables).err)[1]
+        assert '"kms.example.com"' in line
+        kms.stop()
+        (tmp_path / "kmsd.conf").write_text(line)
+        kms.arguments = ["--config", tmp_path / "kmsd.conf"]
+        kms.start()
+        kmsctl.done(*login, **variables)
+        # The saved login has the user.
+        kmsctl.done("login", *login[3:], **variables)
+    finally:
+        kms.stop()
 
 
 def test_proxy(diagnose):

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSAdmin
+import KMSClient
+import KMSNginx
+
+/// Adds this machine's renewers to the facts of `IdentityRule`, and connects as the identity that it picks.
+package struct CommandAccess {
+    package let options: ConnectionOptions
+    package private(set) var renewers: [Renewer] = []
+    /// Why further renewers cannot be used.
+    package private(set) var damage: [CommandFailure] = []
+
+    package init(_ options: ConnectionOptions, renewers: [Renewer]) {
+        self.options = options
+        self.renewers = renewers
+    }
+
+    package init(_ options: ConnectionOptions, state: String?) throws {
+        self.options = options
+        for folder in try RenewerFolder.all(in: state) {
+            do {
+                renewers.append(try Renewer(folder, options))
+            } catch {
+                var failure = CommandFailure(error)
+                failure.message = "the renewer in \(folder.path) is unusable: \(failure.message)"
+                damage.append(failure)
+            }
+        }
+    }
+
+    /// With --endpoint or --slot, only the renewers of that KMS.
+    package func renewersOfChosenKMS() throws -> [Renewer] {
+        guard !renewers.isEmpty, options.endpoint != nil || options.slot != nil else { return renewers }
+        let endpoints = try options.target(for: .keys(.read)).slot.endpoints
+        return renewers.filter { $0.settings.connection.sharesEndpoint(with: endpoints) }
+    }
+
+    /// Reads stored sites with the command's own credential, or else with the renewers that take its place.
+    ///
+    /// - Parameter asRenewers: gets at least one renewer, and the reason why the command has no other credential.
+    package func onSites<Value>(
+        _ effect: Need.Effect, group: String?, own: (SharedSession) throws -> Value,
+        asRenewers: ([Renewer], CommandFailure) throws -> Value
+    ) throws -> Value {
+        let need = Need.sites(effect, group: group)
+        let candidates = renewers.filter { group == nil || $0.settings.group == group }
+        var facts = options.identityFacts(for: need)
+        let ofSlot = facts.slot == .webServerRole ? try renewersOfSlot(among: candidates, need) : []
+        if !candidates.isEmpty || !damage.isEmpty { facts.renewer = ofSlot.isEmpty ? .ofOtherGroup : .ofSlot }
+        if IdentityRule.identity(for: need, facts) == .renewer {
+            note("acting as this machine's renewer, because its web server can only sign")
+            return try asRenewers(ofSlot, .notLoggedIn("this web server can only sign"))
+        }
+        do {
+            return try own(SharedSession { [options] in try options.connect(for: need) })
+        } catch let failure as CommandFailure where [.unauthenticated, .input].contains(failure.code) {
+            guard IdentityRule.fallsBackToRenewer(for: need, facts) else {
+                let isExplicit = facts.hasKeyFile || facts.namesSlot || facts.address == .option
+                throw isExplicit ? failure : Self.withPlace(failure)
+            }
+            guard let first = candidates.first else { throw damage.first ?? failure }
+            if let address = options.endpointVariable, !first.settings.connection.sharesEndpoint(with: [address]) {
+                note("acting as the renewer at \(first.slot?.endpoints.first ?? ""), without a login at \(address)")
+            }
+            return try asRenewers(candidates, failure)
+        }
+    }
+
+    private func renewersOfSlot(among candidates: [Renewer], _ need: Need) throws -> [Renewer] {
+        guard !candidates.isEmpty, let slot = try? options.target(for: need).slot else { return [] }
+        return candidates.filter {
+            $0.settings.group == slot.group && $0.settings.connection.sharesEndpoint(with: slot.endpoints)
+        }
+    }
+
+    /// Connects for a key, or for a site of this machine's NGINX.
+    ///
+    /// - Parameter renewer: the renewer on this machine that renews the key.
+    package static func connect(for need: Need, site: Site?, renewer: Renewer?, _ given: ConnectionOptions) throws
+        -> any KeyManager
+    {
+        var facts = IdentityFacts()
+        facts.hasKeyFile = given.apiKeyFile != nil
+        facts.renewer = renewer == nil ? .none : .ofSite
+        if let renewer, IdentityRule.identity(for: need, facts) == .renewer { return try renewer.session.get() }
+        var options = given
+        guard case .local(let effect, _) = need, let unit = try site?.unitOptions else {
+            if let site, options.slot == nil { options = options.asModule(slot: site.slot) }
+            return try options.connect(for: need)
+        }
+        unit.exportVariables()
+        options.slot = options.slot ?? unit.values(of: "--slot").last
+        options.endpoint = options.endpoint ?? unit.values(of: "--endpoint").last
+        options.caFile = options.caFile ?? unit.values(of: "--ca-file").last
+        options.apiKeyFile = options.apiKeyFile ?? unit.values(of: "--api-key-file").last
+        return try options.connect(for: .keys(effect))
+    }
+
+    /// On a web server, it names the machine for the command.
+    static func withPlace(_ failure: CommandFailure) -> CommandFailure {
+        var failure = failure
+        let local = try? LocalNginx.ifReadable().map { try Inventory($0).sites }
+        if local?.contains(where: \.isManaged) == true {
+            failure.remedy =
+                "Run this command on the administrator's machine, after `kmsctl login` or with a cluster's token. This web server's sites are in `kmsctl nginx status`."
+        }
+        if local?.contains(where: \.isRenewedBySync) == true {
+            failure.remedy? += " This server renews by itself, so self-renewal.md has its steps."
+        }
+        return failure
+    }
+
+    private func note(_ text: String) {
+        if !options.json { Output.noteOnce(text) }
+    }
+}

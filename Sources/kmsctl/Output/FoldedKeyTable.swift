@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSAdmin
+
+/// The short form of `key list`: one row for a key, its older versions and its chains.
+struct FoldedKeyTable {
+    private var rows: [KeyView] = []
+    private var versionCounts: [String: Int] = [:]
+    private let omittedCount: Int
+
+    init(_ views: [KeyView]) {
+        let keys = Set(views.filter { !$0.isCertificate }.compactMap(\.name))
+        let names = Set(views.compactMap(\.name))
+        for view in views {
+            let name = view.name ?? ""
+            let current = Self.currentName(of: name)
+            let isChain = view.isCertificate && Self.owners(ofChain: current).contains(where: keys.contains)
+            if isChain { continue }
+            if current != name, names.contains(current) {
+                versionCounts[current, default: 1] += 1
+            } else {
+                rows.append(view)
+            }
+        }
+        omittedCount = views.count - rows.count
+    }
+
+    /// kmsd and DSM call an older version `NAME (rotated at TIME)`, and the other KMSs `NAME/VERSION`.
+    private static func currentName(of name: String) -> String {
+        let end = name.firstRange(of: " (rotated at ")?.lowerBound ?? name.lastIndex(of: "/")
+        return String(name[..<(end ?? name.endIndex)])
+    }
+
+    private static func owners(ofChain name: String) -> [String] {
+        name.hasSuffix("-cert") ? [name, String(name.dropLast("-cert".count))] : [name]
+    }
+
+    var text: String {
+        // Only objects that PKCS#11 programs made have labels of their own, and then they matter.
+        let hasLabels = rows.contains { $0.label != $0.name }
+        let header = ["NAME", "TYPE", "SIZE", "STATE", "VERSIONS", "GROUP", "EXPIRES", "CERT EXPIRES", "LAST USED"]
+        var table = Table(header + (hasLabels ? ["LABEL"] : []))
+        for view in rows {
+            let versions = String(versionCounts[view.name ?? ""] ?? 1)
+            let dates = [view.not_after ?? view.deactivation_date, view.certificate_not_after, view.last_used]
+            let cells =
+                [view.name, view.kindName, view.sizeName, view.stateName, versions, view.group ?? view.group_id]
+                + dates.map { $0.map { String($0.prefix(10)) } }
+            table.add(cells + (hasLabels ? [view.label ?? view.name] : []))
+        }
+        let hint = "\nFor the \(omittedCount) older versions and certificates of these keys, add --all."
+        return table.text(empty: "") + (omittedCount > 0 ? hint : "")
+    }
+}
