@@ -19,6 +19,8 @@ package final class AdminClient {
     /// Of the app that is logged in.
     package private(set) var appID: String?
     package private(set) var loginReport: LoginReport?
+    /// How often the KMS has lost the session, as after a restart or a restore.
+    package private(set) var renewedSessions: Int = 0
     /// The node that sent the last response.
     package private(set) var node: String
     private let transport: any HTTPTransport
@@ -209,6 +211,7 @@ package final class AdminClient {
         let response = try exchange(request, doing: doing)
         guard response.isSuccess else { throw failure(response, to: request, doing: doing) }
         useSession(try decode(AuthResponse.self, from: response, doing: doing))
+        renewedSessions += 1
     }
 
     private func exchange(_ request: HTTPRequest, doing: String) throws -> HTTPResponse {
@@ -254,7 +257,7 @@ package final class AdminClient {
         case (409, _) where refusal == .nameTaken:
             return CommandFailure(
                 .refused, message, cause: cause,
-                remedy: "Use the existing one, or choose another name. Names are unique across all groups."
+                remedy: "Choose another name, or use the existing one. Names are unique across all groups."
                     + (request.method == .put ? " To replace a certificate, use `kmsctl cert import --replace`." : ""))
         case (403, .app) where refusal != .voteSuspended:
             return CommandFailure(

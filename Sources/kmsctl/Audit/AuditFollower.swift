@@ -29,12 +29,17 @@ struct AuditFollower {
         }
         var trouble: CommandFailure.Code?
         var lastPoll: Timestamp = .now
+        var knownRenewals = client.renewedSessions
         while true {
             sleep(Self.pause)
             do {
                 let start: Timestamp = .now
-                let (hits, newest) = try AuditPages(client: client, filter: filter)
-                    .newer(than: last, isSameLog: trouble == nil)
+                let pages = AuditPages(client: client, filter: filter)
+                var (hits, newest) = try pages.newer(than: last, isSameLog: trouble == nil)
+                // A restart between two polls shows only in the session. After a restore, the log is shorter.
+                let hasRestarted = client.renewedSessions != knownRenewals
+                knownRenewals = client.renewedSessions
+                if hasRestarted { (hits, newest) = try pages.newer(than: last, isSameLog: false) }
                 for hit in hits {
                     names.complete(for: hit, client)
                     try show(hit, names)
@@ -42,7 +47,7 @@ struct AuditFollower {
                 last = newest
                 noteArchiving(since: lastPoll, client)
                 lastPoll = start
-                if trouble != nil { Output.note("following again") }
+                if trouble != nil || hasRestarted { Output.note("following again") }
                 trouble = nil
             } catch let failure as CommandFailure where failure.code.mayPass {
                 // An app has logged in again by itself, so its API key is no longer accepted.

@@ -253,7 +253,7 @@ def test_following_survives_restarts(own_kms, key, follow):
     followed = follower.ids()
     assert followed == [int(entry["id"]) for entry in mine][: len(followed)]
     notes = follower.errors.read_text()
-    assert notes.count("trying again") >= 2 and notes.count("following again") == 2
+    assert notes.count("following again") == 2
 
 
 def test_following_as_a_user_waits_for_the_next_login(own_kms, key, follow):
