@@ -28,7 +28,7 @@ class PageCluster:
             openssl req -x509 -days 365 -newkey rsa:2048 -noenc -subj /CN=bao \
                 -addext 'subjectAltName=DNS:*.example.com' -keyout tls.key -out tls.crt
             cp tls.crt ca.pem && cp ca.pem /etc/kms-pkcs11/bao-ca.pem
-            {inline_code(PAGE, "openssl rand")} >unseal.key
+            {inline_code(PAGE, "openssl rand")} | {inline_code(PAGE, "tr -d")}
         """)
 
     def text(self, words: str) -> str:
