@@ -68,7 +68,7 @@ package enum Remedy {
             $0.allSatisfy { $0.isLetter || $0.isNumber || "-._*:".contains($0) }
         }
         let line = "tls.names = [\(names.map { "\"\($0)\"" }.joined(separator: ", "))]"
-        return "\(advice) Or put `\(line)` into /etc/kmsd/kmsd.conf, and reload kmsd."
+        return "\(advice) Or put `\(line)` at the top of /etc/kmsd/kmsd.conf, and reload kmsd."
     }
 
     private static func ofTLS(_ failure: TLSFailure?, at url: EndpointURL, place: Place) -> String {

@@ -48,7 +48,7 @@ package enum KeyUse: Equatable {
             throw CommandFailure(
                 .refused, "these servers still use \(title): \(Output.firstFew(users))",
                 remedy:
-                    "Remove its server block or its other uses there, and run `kmsctl nginx sync`. To delete it anyway, add --force."
+                    "Remove its server block or its other uses there, and run `kmsctl nginx sync`."
             )
         case .unknown(let cause) where isFinal:
             throw CommandFailure(
@@ -88,7 +88,7 @@ extension KeyManager {
     private func use(ofChain object: Sobject) throws -> KeyUse {
         let name = String((object.name ?? "").dropLast(certificateName(ofKey: "")?.count ?? 0))
         guard certificateName(ofKey: name) == object.name, object.isUsable, let key = try existing(name),
-            key.isPrivateKey
+            key.isPrivateKey, key.groupID == object.groupID
         else { return .neverReported }
         return try use(of: key, allVersions: true)
     }

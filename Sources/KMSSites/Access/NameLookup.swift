@@ -70,6 +70,8 @@ package struct NameLookup {
             if !sites.isEmpty { return sites.map { .stored($0, fleet) } }
             failure.remedy = "\(localFailure.remedy ?? "") For those in the KMS, see `kmsctl site list`."
         } catch let cause as CommandFailure where cause.code != .unreachable {
+            let facts = options.identityFacts(for: .sites(effect, group: nil))
+            if cause.code == .unauthenticated, facts.hasKeyFile || facts.hasKeyVariable { throw cause }
             failure.remedy = "\(localFailure.remedy ?? "") The KMS was not searched. \(cause.sentence)"
         }
         throw failure

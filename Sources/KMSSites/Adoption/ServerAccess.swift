@@ -81,8 +81,10 @@ package struct ServerAccess {
                         failure.remedy = "Create a new file with \(command)."
                     }
                     if failure.code == .unreachable {
+                        let check =
+                            failure.remedy.flatMap { $0.contains("tls.names") ? $0 : nil } ?? "Check that the KMS runs."
                         failure.remedy =
-                            "Check that the KMS runs. If it has another address or CA, repeat \(command) with --server-endpoint."
+                            "\(check) If the KMS has another address or CA, repeat \(command) with --server-endpoint."
                     }
                     throw failure
                 }

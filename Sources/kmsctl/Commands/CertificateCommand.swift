@@ -113,7 +113,9 @@ struct CertificateCommand: ParsableCommand {
             _ new: CertificateChain, labeledLike key: Sobject?, _ subject: CertificateSubject, _ kms: any KeyManager
         ) throws -> (view: KeyView, isChanged: Bool) {
             if replace { try checkReplacement(by: new, kms) }
-            let old = try current(kms)
+            // Transit refuses another key's certificate, which is the better error than a downgrade.
+            let isRefused = try !kms.hasPagedInventory && kms.storesChains && mismatchedKey(for: new, kms) != nil
+            let old = isRefused ? nil : try current(kms)
             let next: CertificateChain = try admitted(new, replacing: old)
             try refuseOldFile(new, replacing: old, ofKey: ownerName(kms) ?? name, subject, kms)
             let label = key.map {

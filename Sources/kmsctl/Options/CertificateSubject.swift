@@ -311,7 +311,7 @@ struct CertificateSubject {
             }
         } catch var failure as CommandFailure where failure.cause == .denied && effect == .change && site != nil {
             failure.remedy =
-                "A web server can only sign. Run this command on the administrator's machine, with --site \(key.shellWord). Then run `kmsctl nginx sync` here."
+                "A web server can only sign. Run this command on the administrator's machine, with --site \(key.shellWord). Then run `kmsctl nginx sync` here. With a token for OpenBao or Vault, you can add --slot openbao here instead."
             throw failure
         }
     }

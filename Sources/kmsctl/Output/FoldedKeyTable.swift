@@ -5,7 +5,7 @@ import KMSAdmin
 /// The short form of `key list`: one row for a key, its older versions and its chains.
 struct FoldedKeyTable {
     private var rows: [KeyView] = []
-    private var versionCounts: [String: Int] = [:]
+    private var olderVersions: [String: [KeyView]] = [:]
     private let omittedCount: Int
 
     init(_ views: [KeyView]) {
@@ -17,7 +17,7 @@ struct FoldedKeyTable {
             let isChain = view.isCertificate && Self.owners(ofChain: current).contains(where: keys.contains)
             if isChain { continue }
             if current != name, names.contains(current) {
-                versionCounts[current, default: 1] += 1
+                olderVersions[current, default: []].append(view)
             } else {
                 rows.append(view)
             }
@@ -41,8 +41,12 @@ struct FoldedKeyTable {
         let header = ["NAME", "TYPE", "SIZE", "STATE", "VERSIONS", "GROUP", "EXPIRES", "CERT EXPIRES", "LAST USED"]
         var table = Table(header + (hasLabels ? ["LABEL"] : []))
         for view in rows {
-            let versions = String(versionCounts[view.name ?? ""] ?? 1)
-            let dates = [view.not_after ?? view.deactivation_date, view.certificate_not_after, view.last_used]
+            let all = [view] + olderVersions[view.name ?? "", default: []]
+            let versions = String(all.count)
+            // After a rotation, an older version serves until the new one has a certificate.
+            let expiry = view.certificate_not_after ?? all.compactMap(\.certificate_not_after).max()
+            let lastUse = all.compactMap(\.last_used).filter { $0 != "never" }.max() ?? view.last_used
+            let dates = [view.not_after ?? view.deactivation_date, expiry, lastUse]
             let cells =
                 [view.name, view.kindName, view.sizeName, view.stateName, versions, view.group ?? view.group_id]
                 + dates.map { $0.map { String($0.prefix(10)) } }

@@ -340,7 +340,7 @@ def test_a_final_deletion_needs_every_servers_report(group, admin, web):
     def refused(cause: str):
         for command in (("site", "remove", HOST), ("key", "delete", KEY)):
             output = admin(*command, "--yes", code=1)
-            assert cause in output and "--force" in output
+            assert cause in output and ("--force" in output) == ("these servers" not in cause)
 
     refused("these servers still use")
     web.adopt("--undo")

@@ -167,6 +167,7 @@ def test_a_rejected_api_key_and_a_damaged_renewer_are_named(group):
     )
     rotation = ("site", "rotate", HOST, group.state)
     kmsctl(group, rejected, *rotation, code=4)
+    kmsctl(group, rejected, "site", "renew", HOST, group.state, code=4)
     assert group.keys() == [KEY]
     next(group.folder.glob("renewer/*/api-key")).unlink()
     assert "is unusable" in kmsctl(group, root, *rotation, code=2)
@@ -216,7 +217,7 @@ def test_an_audit_and_a_list_cover_all_versions(group):
     assert old in group.admin("audit", "--object", KEY)
     table = group.admin("key", "list", "--group", group.name)
     (row,) = [line.split() for line in table.splitlines() if KEY in line]
-    assert row[4] == "2" and max(map(len, table.splitlines())) <= 120
+    assert row[4] == "2" and row[7].startswith("20") and max(map(len, table.splitlines())) <= 120
     assert old in group.admin("key", "list", "--all")
 
 
