@@ -28,7 +28,7 @@ def test_reset_key(admin, app, tmp_path):
     admin.done("key", "list", "--api-key-file", old)
     new = tmp_path / "new"
     outcome = admin.done("app", "reset-key", app, "--output", new)
-    assert stat.S_IMODE(new.stat().st_mode) == 0o600 and len(new.read_text()) == 165
+    assert stat.S_IMODE(new.stat().st_mode) == 0o600 and len(new.read_text()) == 109
     assert new.read_text() != old.read_text() and new.read_text().strip() not in outcome.all
     admin.done("key", "list", "--api-key-file", new)
     assert admin("key", "list", "--api-key-file", old).code == 4

@@ -4,6 +4,7 @@ import base64
 
 import pytest
 from processes import run
+from tls_material import make_ca
 
 pytestmark = pytest.mark.slow
 
@@ -34,8 +35,9 @@ def test_success_and_the_same_again(bring, certificate, name):
 
 
 def test_chain_file(bring, admin, certificate, authority, name):
-    """The server's own is imported, and what to do with the others is said."""
-    outcome = bring(certificate.read_bytes() + b"\nSubject: the CA\n" + authority.certificate.read_bytes())
+    """The server's own is imported. A certificate outside its chain is mentioned, and its root is not."""
+    other = make_ca().pem
+    outcome = bring(certificate.read_bytes() + b"\nSubject: the CA\n" + authority.certificate.read_bytes() + other)
     assert outcome.code == 0 and "1 more certificate; only the one for CN = app.aserracorp.com was imported" in outcome.err
     assert "with its intermediates" in outcome.err
     der = run("openssl", "x509", "-in", certificate, "-outform", "DER").stdout

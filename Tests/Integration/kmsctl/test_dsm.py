@@ -60,7 +60,7 @@ key disable a --yes --all-versions
 key enable a --all-versions
 key rotate a --yes
 key revoke d --compromised --yes --all-versions
-key list --group shop
+key list --group shop --all
 key show a --public-key
 key reference a --output {folder}/reference
 key delete a --after 7d --yes

@@ -223,7 +223,7 @@ def test_certificate(admin, kms, authority, name, tmp_path):
     der = run("openssl", "x509", "-in", certificate, "-outform", "DER").stdout
     assert base64.b64decode(view["certificate"]) == der and "nginx" not in view
 
-    assert view["subject"] == f"CN = {HOST}" and view["not_after"] in admin.done("key", "list").out
+    assert view["subject"] == f"CN = {HOST}" and view["not_after"] in admin.done("key", "list", "--all").out
     expired = tmp_path / "expired.pem"
     expired.write_bytes(pem(make_ca().issue(HOST, make_key(), begin=NOW - 2 * DAY, end=NOW - DAY)))
     outcome = admin.done("cert", "import", name + "-old", "--file", expired, "--group", kms.group)
@@ -232,7 +232,7 @@ def test_certificate(admin, kms, authority, name, tmp_path):
     chain = tmp_path / "chain.pem"
     chain.write_bytes(b"A text before.\n" + certificate.read_bytes() + authority.certificate.read_bytes())
     outcome = admin.done("cert", "import", name + "-chain", "--file", chain, "--group", kms.group)
-    assert "1 more certificate" in outcome.err
+    assert "more certificate" not in outcome.err
     shown = admin.done("key", "show", name + "-chain", "--json").json
     assert base64.b64decode(shown["certificate"]) == der
 

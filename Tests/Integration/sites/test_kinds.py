@@ -258,8 +258,9 @@ def test_sync(server):
 def test_doctor(server):
     output = server("kmsctl doctor")
     has_key_file = server.kind not in ("units", "container")
-    summary = "but 2 have a warning" if has_key_file else "but one has a warning"
-    assert "kmsd test-backup" in output
+    is_untested = server.kind != "cluster"
+    summary = "but 2 have a warning" if has_key_file and is_untested else "but one has a warning"
+    assert ("kmsd test-backup" in output) == is_untested
     assert summary in output and ("still on disk" in output) == has_key_file
     if not server.renews:
         assert "this machine does not renew it" in output

@@ -294,7 +294,8 @@ def test_dns_persist_is_a_challenge(web, pebble):
     web.add_site()
     web.start()
     web.adopt(web.enroll(), *web.renewal(pebble))
-    install_lego(web.folder, web.env, f'echo "$@" >{web.folder}/arguments; false')
+    record = f'case "$*" in *--csr*) echo "$@" >{web.folder}/arguments; exit 1;; esac'
+    install_lego(web.folder, web.env, f"{record}; {lego_command('debian')}")
     web.adopt("--site", HOST, *web.renewal(pebble), "--", "--dns-persist", code=6)
     words = (web.folder / "arguments").read_text().split()
     assert "--dns-persist" in words and "--http" not in words

@@ -109,7 +109,7 @@ def test_kmsctl(reader):
     # NGINX has the set-up of vendor-clients.md, with libp11.
     assert re.findall(r"(?m)^(?:warn|!) +(.*)", text) == [LIBP11_BLOCKS] and "No step fails" in text
     assert re.search(r"(?m)^web1 ", reader.follow("kmsctl"))
-    listed = reader.shell("kmsctl key list")
+    listed = reader.shell("kmsctl key list --all")
     assert re.search(r"(?m)^shop-example-com +RSA ", listed)
     assert re.search(r"(?m)^shop-example-com-cert +CERTIFICATE ", listed)
     # The PFX file has the key of www.example.com, which later programs must find only once.

@@ -79,7 +79,7 @@ def test_names_and_what_is_said(kms, pair, authority, passphrase, name, tmp_path
     options = ("--file", path, "--passphrase-file", passphrase, "--group", kms.group, "--cert-name", f"{name}-c")
     said = output_of(kms.run_kmsctl("key", "import", name, *options))
     assert f"Delete {path} once the rest is safe" in said
-    assert "1 more certificate; only the one for CN = localhost was imported" in said
+    assert "more certificate" not in said
     assert "Subject" in said and f"{name}-c" in said
 
 

@@ -40,9 +40,15 @@ def admin(admin, kms):
 
 @pytest.fixture
 def last_change(kms):
-    """Returns the audit record of the latest change in the KMS. Reading an API key has such a record too."""
+    """Returns the audit record of the latest change in the KMS, and the keys, because a new one has no such record."""
     path = "/sys/v1/logs?size=4&action_type=ADMINISTRATIVE&severity=INFO"
-    return lambda: next(hit for hit in kms.ask("GET", path)["hits"] if not hit["_source"]["message"].endswith(" read"))
+
+    def last_change():
+        # Reading an API key has such a record too.
+        changes = (hit for hit in kms.ask("GET", path)["hits"] if not hit["_source"]["message"].endswith(" read"))
+        return next(changes), {key["kid"] for key in kms.ask("GET", "/crypto/v1/keys")}
+
+    return last_change
 
 
 @pytest.fixture

@@ -68,7 +68,7 @@ def test_status_has_the_same_findings(fleet, visitor, kms):
     expect_overview(visitor, "1 server reports a failure.", "1 site has no renewer.")
     answers = json.loads(kms.run_kmsctl("status", "--json", check=False).stdout)["answers"]
     problems = [one for answer in answers for one in answer["findings"] if one["level"] in ("warning", "failure")]
-    assert [one["question"] for one in problems] == ["renewal", "failover", "backup"]
+    assert [one["question"] for one in problems] == ["renewal", "failover", "backup", "backup"]
     for finding in problems:
         expect(visitor.page.locator("main")).to_contain_text(finding["remedy"].replace("`", ""))
 

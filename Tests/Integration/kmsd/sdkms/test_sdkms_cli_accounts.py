@@ -198,7 +198,7 @@ def test_apps(call, server, connect):
         return connect(f"Basic {api_key}").ask("POST", "/sys/v1/session/auth").status
 
     first = call("get-app-api-key", "--name", "an app").strip()
-    assert len(first) == 164 and status(first) == 200
+    assert len(first) == 108 and status(first) == 200
     second = call("regenerate-app-api-key", "--app-id", app).strip()
     assert len(second) == 164 and status(second) == 200 and status(first) == 401
     short = call("regenerate-app-api-key", "--name", "an app", "--secret-size", "32").strip()

@@ -95,7 +95,7 @@ def test_a_key_that_the_kms_has_lost(web):
 def test_a_lost_list(web):
     (web.root / "kms/sites.json").unlink()
     assert web("sync") == "" and "unchanged" in web.adopt()
-    web.kms.run_kmsctl("key", "delete", "--yes", f"{web.keys()[0]}-cert")
+    web.kms.run_kmsctl("key", "delete", "--yes", "--force", f"{web.keys()[0]}-cert")
     assert "[unrecorded]" in web("sync", code=2)
     assert "repaired" in web.adopt() and web("sync") == ""
     assert "delete it yourself" in web("delete-key-files", "--yes")

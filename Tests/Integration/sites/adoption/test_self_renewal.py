@@ -84,7 +84,7 @@ def test_a_lost_folder_costs_no_certificate(web, event):
     if event == "move":
         web.kms.run_kmsctl("key", "generate", web.name, "--type=ec", "--group", web.name)
     if event == "no stored chain":
-        web.kms.run_kmsctl("key", "delete", f"{web.key}-cert", "--yes")
+        web.kms.run_kmsctl("key", "delete", f"{web.key}-cert", "--yes", "--force")
     web("sync", "--site", HOST, f"--key={web.name}" if event == "move" else "--force")
     current = web.served()
     shutil.rmtree(web.root / "kms")
@@ -108,7 +108,7 @@ def test_a_lost_folder_of_a_stopped_nginx(web):
 
 def test_nothing_has_a_chain_anymore(web, pebble):
     """AWS, Azure and Google never store one."""
-    web.kms.run_kmsctl("key", "delete", f"{web.key}-cert", "--yes")
+    web.kms.run_kmsctl("key", "delete", f"{web.key}-cert", "--yes", "--force")
     web.nginx.stop()
     shutil.rmtree(web.root / "kms")
     command = advice(web("sync", code=5), "cert renew")

@@ -168,8 +168,11 @@ class _Connection(BaseHTTPRequestHandler):
             return
         path = f"/crypto/v1/keys/{new['links']['replaced']}"
         kms = self.server.kms
+        # A test can have ended the administrator's session.
+        session = None if kms.send("GET", path)[0] == 200 else self.headers["Authorization"]
+        old = kms.ask("GET", path, authorization=session).get("custom_metadata", {})
         # A key with an approval policy refuses this change, and keeps kmsd's behaviour.
-        kms.send("PATCH", path, {"custom_metadata": kms.ask("GET", path).get("custom_metadata", {}) | names})
+        kms.send("PATCH", path, {"custom_metadata": old | names}, session)
 
     def note_session(self, login: dict):
         authorization = f"Bearer {login['access_token']}"
