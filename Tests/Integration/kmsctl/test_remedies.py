@@ -6,6 +6,7 @@ import socket
 import socketserver
 import threading
 from contextlib import ExitStack, suppress
+from pathlib import Path
 
 import pytest
 from kms import KMS, write_configuration
@@ -85,6 +86,25 @@ def test_the_line_for_a_further_name_keeps_the_present_ones(binaries, kmsctl, tm
         kmsctl.done("login", *login[3:], **variables)
     finally:
         kms.stop()
+
+
+def test_two_keys_with_one_id(admin, kms, name):
+    doctor = ("doctor", "--api-key-file", kms.api_key_file)
+    for key in (name, f"{name}-2"):
+        assert "same CKA_ID" not in admin(*doctor).all
+        admin.done("key", "generate", key, "--type=ec", "--id=0b0b", "--group", kms.group)
+    report = admin(*doctor).all
+    admin.done("key", "delete", name, f"{name}-2", "--yes")
+    assert re.search(f"same CKA_ID.*{name}, {name}-2", report)
+
+
+def test_kmsd_says_how_it_starts(binaries, kms):
+    second = run(binaries.kmsd, "init", "--data", kms.data, check=False)
+    assert second.returncode == 73 and b"systemctl enable --now kmsd" in second.stderr
+    unit = (Path(__file__).parents[3] / "pkcs11-conf/systemd/kmsd.service").read_text()
+    address = re.search("KMSD_DEFAULT_LISTEN=(.*)", unit)[1].encode()
+    assert address in run(binaries.kmsd, "serve", "--check").stdout
+    assert address not in run(binaries.kmsd, "serve", "--check", "--listen=127.0.0.1:1").stdout
 
 
 def test_proxy(diagnose):

@@ -175,6 +175,17 @@ def test_a_rejected_api_key_and_a_damaged_renewer_are_named(group):
     assert HOST in group.admin("site", "list", group.state)
 
 
+@pytest.mark.slow
+@backends("kmsd")
+def test_an_undo_takes_the_packages_openssl_cnf_for_no_service(group):
+    web = bought_site(group)
+    line = f"PIN=file:{web.settings.parent}/api-key\n".encode()
+    for name in ("openssl.cnf", "mail.cnf"):
+        written(web.settings.with_name(name), line)
+    report = web.adopt("--undo")
+    assert "mail.cnf appears to use" in report and "openssl.cnf" not in report
+
+
 @backends("kmsd")
 def test_a_domain_is_no_name_for_a_certificate(group):
     web = bought_site(group)
