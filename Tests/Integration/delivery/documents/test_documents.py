@@ -39,7 +39,7 @@ def test_the_readme_has_the_benchmarks_figures():
     for column, kms in enumerate(("kmsd", "kmsd at 50 ms"), 1):
         ratio, *_, absolute = results[f"NGINX, P-256: {kms} ÷ key file"]
         assert paused[column].startswith(f"{absolute.split()[0]}, or {ratio} ")
-        assert int(blocking[column]) == round(float(results[f"Handshakes/s, P-256: libp11, {kms}"][0]))
+        assert blocking[column] == results[f"Handshakes/s, P-256: libp11, {kms}"][0]
 
 
 def test_manual_pages_are_made_from_the_pages(tmp_path):
