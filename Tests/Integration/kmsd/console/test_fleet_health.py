@@ -73,6 +73,22 @@ def test_status_has_the_same_findings(fleet, visitor, kms):
         expect(visitor.page.locator("main")).to_contain_text(finding["remedy"].replace("`", ""))
 
 
+def test_a_warning_is_no_denied_request(visitor, kms):
+    """A restore has such records. Here, one is added to kmsd's response."""
+    wrong_password = base64.b64encode(f"{kms.admin}:wrong".encode()).decode()
+    assert kms.send("POST", "/sys/v1/session/auth", authorization=f"Basic {wrong_password}")[0] == 401
+    kms.settle()
+    body = kms.ask("GET", "/sys/v1/logs?severity=WARNING")
+    refusal = body["hits"][0]
+    warning = refusal["_source"] | {"message": "Restored from a backup", "outcome": "success"}
+    body["hits"] = [refusal | {"_source": warning}, refusal]
+    visitor.page.route("**/sys/v1/logs?severity=WARNING*", lambda route: route.fulfill(json=body))
+    visitor.page.reload()
+    panel = visitor.page.locator(".panel", has_text="Denied requests")
+    expect(panel.locator("tbody tr")).to_have_count(1)
+    expect(panel).not_to_contain_text("Restored")
+
+
 def test_the_empty_page_shows_the_first_commands(visitor):
     visitor.turn_to("Sites & Servers")
     expect(visitor.page.get_by_role("heading", name="No sites or servers yet")).to_be_visible()
