@@ -127,7 +127,7 @@ package final class SiteRotation {
     private func confirm(resumes: Bool) throws {
         let facts = run.facts
         var last = facts.versions.count - 1
-        // A key that somebody has imported meanwhile is not trusted as the replacement.
+        // An attacker may have imported the newest key, so only a generated one counts as the replacement.
         if resumes, let newest = facts.versions.last, try facts.hasSuccessor || fleet.kms().hasGenerated(newest.key) {
             last = facts.stolenCount - 1
         }

@@ -105,7 +105,7 @@ struct SiteAdd: ParsableCommand {
         settings.profile = profile
         settings.source = order.csr == nil ? challenge.map { $0 == .dns ? .dns : .http } : .csr
         settings.acmeServer = acmeServer
-        let fleet: FleetAccess = try FleetAccess(
+        let fleet = try FleetAccess(
             for: .change, options, state: order.directory.state, site: key ?? names.first?.text ?? "", group: group)
         var wait: SiteWait = order.siteWait
         wait.allowsDowngrade = downgrade.allowDowngrade

@@ -24,7 +24,7 @@ struct SiteArgument: ParsableArguments {
 
     /// Fails if the name belongs to a site of another group.
     func fleet(for effect: Need.Effect, _ options: ConnectionOptions, state: String?) throws -> FleetAccess {
-        let fleet: FleetAccess = try FleetAccess(for: effect, options, state: state, site: name, group: group)
+        let fleet = try FleetAccess(for: effect, options, state: state, site: name, group: group)
         guard let group, !fleet.actsAsRenewer, let id = try fleet.kms().id(ofGroup: group),
             let site = try fleet.findSite(named: name), site.groupID != id
         else { return fleet }
