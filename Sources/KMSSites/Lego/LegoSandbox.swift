@@ -7,13 +7,13 @@ import KMSSupport
 /// A temporary copy of what one run of lego needs, for a `LegoUser`. The renewer's own folder stays root's.
 ///
 /// Root writes to it only while the user cannot enter it, and reads back only files that the user owns.
-final class LegoSandbox {
+package final class LegoSandbox {
     private let user: LegoUser
     private let original: String
     private let root: String
     private var fileCount: Int = 0
 
-    var directory: String { root + "/work" }
+    package var directory: String { root + "/work" }
 
     private static var maxResultBytes: Int { 1 << 20 }
     private static var maxEntries: Int { 1_000 }
@@ -21,7 +21,7 @@ final class LegoSandbox {
     private static var maxInputBytes: Int { 256 << 20 }
 
     /// - Parameter original: lego's directory.
-    init(_ original: String, for user: LegoUser) throws {
+    package init(_ original: String, for user: LegoUser) throws {
         guard let root = TemporaryPath.makeFolder("/tmp/kmsctl-lego-") else { throw PrivateFile.failure("/tmp") }
         self.user = user
         self.original = original
@@ -35,7 +35,9 @@ final class LegoSandbox {
     }
 
     /// Returns the command and the variables for a run in the sandbox, and opens that to the user.
-    func enter(_ command: [String], _ options: LegoOptions) throws -> (command: [String], variables: [String: String]) {
+    package func enter(_ command: [String], _ options: LegoOptions) throws -> (
+        command: [String], variables: [String: String]
+    ) {
         var variables = options.variables ?? [:]
         for (name, value) in variables where LegoOptions.namesFiles(variable: name) {
             variables[name] = try value.split(separator: ":").map { try reachable(String($0)) }.joined(separator: ":")
@@ -93,7 +95,7 @@ final class LegoSandbox {
     }
 
     /// Copies the certificate and the account's registration back to lego's directory.
-    func collect(accountFile: String) throws {
+    package func collect(accountFile: String) throws {
         var pending = ["certificates", "registration", accountFile]
         for _ in 0..<Self.maxEntries {
             guard let name = pending.popLast() else { return }

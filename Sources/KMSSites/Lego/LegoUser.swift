@@ -3,7 +3,7 @@ import CommandSupport
 import Glibc
 
 /// The system user that runs a renewer's lego and DNS scripts, so that they reach neither kmsd nor root's files.
-final class LegoUser {
+package final class LegoUser {
     static var name: String { "kms-renewer" }
 
     let uid: uid_t
@@ -11,12 +11,16 @@ final class LegoUser {
     /// Whether a script that fails as this user is retried as root, for which it may have been written.
     let mayFallBack: Bool
 
-    /// Returns nil unless this process is root, and the user exists.
-    init?(mayFallBack: Bool) {
-        guard geteuid() == 0, let entry = getpwnam(Self.name)?.pointee else { return nil }
-        uid = entry.pw_uid
-        gid = entry.pw_gid
+    package init(uid: uid_t, gid: gid_t, mayFallBack: Bool = false) {
+        self.uid = uid
+        self.gid = gid
         self.mayFallBack = mayFallBack
+    }
+
+    /// Returns nil unless this process is root, and the user exists.
+    convenience init?(mayFallBack: Bool) {
+        guard geteuid() == 0, let entry = getpwnam(Self.name)?.pointee else { return nil }
+        self.init(uid: entry.pw_uid, gid: entry.pw_gid, mayFallBack: mayFallBack)
     }
 
     var identity: String { "\(Self.name) \(mayFallBack)" }

@@ -35,7 +35,6 @@ def test_adoption_and_undo(web, main):
     assert web.snapshot() == before
 
 
-@pytest.mark.slow
 def test_a_missing_provider_is_refused_before_any_change(web):
     web.start()
     (web.folder / "kms.so").write_text("")
@@ -53,6 +52,17 @@ def test_a_second_adoption_restarts_nginx_for_its_settings(web):
     with web.traffic():
         web.adopt(web.enroll())
     assert web.nginx.master() != master and web.uses_kms()
+
+
+def test_a_new_master_that_cannot_sign_leaves_the_old_one(web):
+    """Without `env` lines, the new master process finds neither the provider nor the settings."""
+    web.start()
+    web.adopt(web.enroll())
+    web.adopt("--undo")
+    file, before, master = web.enroll(), web.snapshot(), web.nginx.master()
+    with web.traffic():
+        assert "as before" in web.adopt(file, code=2)
+    assert (web.snapshot(), web.nginx.master()) == (before, master)
 
 
 @pytest.mark.slow
