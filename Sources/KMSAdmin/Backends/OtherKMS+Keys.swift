@@ -59,11 +59,20 @@ extension OtherKMS: KeyManager {
             throw CommandFailure(.refused, "this KMS cannot rotate a disabled key", remedy: "Enable it first.")
         }
         let new = Sobject(try administer { try $0.rotate(wholeKey: try wholeKey(name), deadline: deadline) })
-        if let old, old.hasProgramsNames {
-            Output.note(
-                "the ID and the label that a program gave the key stay with the old version; select the new version by the"
-                    + " label \"\(name)\"")
+        guard let old, old.hasProgramsNames else { return new }
+        let objects = SlotObjects(backend, of: slot, keys: SlotKeys(backend, of: slot), context: try ToolContext.get())
+        do {
+            try perform { try objects.moveLabel(from: old.keyID, to: new.keyID, deadline: deadline) }
+        } catch var failure as CommandFailure {
+            failure.message = "the key is rotated, but its label stays with the old version: \(failure.message)"
+            failure.remedy = "Select the new version by the label \"\(name)\"."
+            throw failure
         }
+        let stored = try existing(name)?.customMetadata?[PKCS11Metadata.label].flatMap(PercentCoding.decode)
+        let label = stored.map { String(decoding: $0, as: UTF8.self) } ?? name
+        Output.note(
+            "an ID that a program gave the key stays with the old version; select the new version by the label \"\(label)\""
+        )
         return new
     }
 

@@ -107,7 +107,10 @@ package final class OtherKMS {
 
     /// A key comes before the certificate that has its label.
     package func key(_ name: String, near label: String) throws -> Sobject {
-        var found = try descriptions(near: label).filter { $0.label == Array(name.utf8) || $0.id.text == name }
+        let nearby = try descriptions(near: label)
+        var found = nearby.filter { $0.label == Array(name.utf8) || $0.id.text == name }
+        // `object_dir` can have another label for the key.
+        if found.isEmpty { found = nearby.filter { $0.name == name } }
         if found.isEmpty, name == label { found = try unlisted(name) }
         let keys = found.filter { $0.type != .certificate && !$0.isPublicOnly }
         // Azure ignores case, and returns all versions of the key.

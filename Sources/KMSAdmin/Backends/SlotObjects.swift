@@ -32,4 +32,9 @@ package struct SlotObjects {
         } while page != nil && objects.count < enough
         return objects
     }
+
+    /// Gives a key's new version the label that `object_dir` has for the old one.
+    func moveLabel(from old: KeyID, to new: KeyID, deadline: Deadline) throws(BackendError) {
+        try overlay?.moveLabel(from: old, to: new, deadline: deadline)
+    }
 }

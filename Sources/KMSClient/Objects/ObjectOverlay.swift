@@ -175,6 +175,17 @@ package final class ObjectOverlay: Backend {
         return try save(old, attributes)
     }
 
+    /// A label names a key's current version, as a key's name does. An ID stays with its key pair.
+    package func moveLabel(from oldID: KeyID, to newID: KeyID, deadline: Deadline) throws(BackendError) {
+        let oldKey = try kms.describe(oldID, deadline: deadline)
+        guard var record = try files.record(oldID, publicKey: oldKey.publicKey) else { return }
+        let labels = record.attributes.filter { $0.key.hasSuffix("label") }
+        guard !labels.isEmpty else { return }
+        _ = try save(kms.describe(newID, deadline: deadline), labels.mapValues(Array.init))
+        record.attributes = record.attributes.filter { labels[$0.key] == nil }
+        try files.write(record)
+    }
+
     private func save(_ key: KeyDescription, _ attributes: [String: [UInt8]]) throws(BackendError) -> KeyDescription {
         // A rotation must be able to move the key's own name.
         let stored = attributes.filter { !$0.key.hasSuffix("label") || $0.value != Array(key.name.utf8) }

@@ -67,7 +67,7 @@ def test_the_name_selects_the_current_version_with_each_backend(binaries, backen
     kmsctl.generate("site")
     for _ in range(3):
         output = kmsctl("key", "rotate", "site")
-        assert "`engine:pkcs11:`" in output and "stay with the old version" not in output
+        assert "`engine:pkcs11:`" in output and "stays with the old version" not in output
     for signature in sign_with_each_program(binaries, kmsctl.env, "configured", "site", tmp_path):
         kmsctl.public_key("site").verify(signature.read_bytes(), b"data", ECDSA(SHA256()))
 
@@ -82,3 +82,17 @@ def test_rotate_says_that_a_programs_own_id_stays(binaries, backend, tmp_path):
     assert 'select the new version by the label "own"' in kmsctl("key", "rotate", "own")
     for signature in sign_with_each_program(binaries, kmsctl.env, "configured", "own", tmp_path):
         kmsctl.public_key("own").verify(signature.read_bytes(), b"data", ECDSA(SHA256()))
+
+
+@pytest.mark.parametrize("backend", ["openbao", "google"], indirect=True)
+def test_a_label_that_is_not_the_keys_name_follows_the_rotations(binaries, backend, tmp_path):
+    (tmp_path / "objects").mkdir(0o700)
+    settings = {"object_dir": str(tmp_path / "objects")} | full_access(backend)
+    kmsctl = Manager(binaries, backend, tmp_path / "kmsctl", **settings)
+    key = ("--keypairgen", "--key-type", "EC:prime256v1", "--usage-sign", "--label", "zone+key", "--id", "0d")
+    PKCS11Tool(binaries.module, kmsctl.env)("--login", "--pin", "configured", *key)
+    (name,) = [one["name"] for one in kmsctl.json("key", "list") if one["name"].startswith("pkcs11-")]
+    for _ in range(2):
+        assert 'by the label "zone+key"' in kmsctl("key", "rotate", name)
+    for signature in sign_with_each_program(binaries, kmsctl.env, "configured", "zone+key", tmp_path):
+        kmsctl.public_key(name).verify(signature.read_bytes(), b"data", ECDSA(SHA256()))
