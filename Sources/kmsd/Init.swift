@@ -16,7 +16,7 @@ struct Init: ParsableCommand {
 
     @Option(
         help: """
-            File containing the administrator's password. Default: KMSD_ADMIN_PASSWORD if set, otherwise a password \
+            File containing the administrator's password, or - for standard input. Default: KMSD_ADMIN_PASSWORD if set, otherwise a password \
             is generated and printed.
             """)
     var adminPasswordFile: String?

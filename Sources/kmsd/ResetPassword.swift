@@ -12,7 +12,7 @@ struct ResetPassword: ParsableCommand {
 
     @Option(
         help: """
-            File containing the new password. Default: KMSD_NEW_PASSWORD if set, otherwise a password is generated \
+            File containing the new password, or - for standard input. Default: KMSD_NEW_PASSWORD if set, otherwise a password is generated \
             and printed.
             """)
     var passwordFile: String?

@@ -35,11 +35,13 @@ package enum SecretFile {
         return readings
     }
 
-    /// The file as it is. A pipe, such as `<(…)` of a shell, is read to its end.
+    /// The file as it is. A pipe, such as `<(…)` of a shell, is read to its end, and `-` is standard input.
     static func content(_ file: String, what: String) throws(StartError) -> Secret {
         var given: GivenFile
         do throws(GivenFile.Failure) {
-            given = try GivenFile(path: file, limit: limit, pipes: .patient)
+            given =
+                file == "-"
+                ? try .standardInput(limit: limit) : try GivenFile(path: file, limit: limit, pipes: .patient)
         } catch {
             guard error.code == 0 else {
                 throw StartError(cannot: "read the \(what) file \(Redaction.path(file))", error.code)

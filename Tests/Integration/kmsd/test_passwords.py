@@ -61,6 +61,13 @@ def test_a_password_file_means_what_is_typed(binaries, new_kms, rest_client, tmp
     assert kmsctl_login(binaries, kms, tmp_path, file).returncode == 0
 
 
+def test_the_password_can_come_from_standard_input(binaries, new_kms, rest_client):
+    kms = new_kms(initialize=False)
+    run(binaries.kmsd, "init", "--data", kms.data, "--admin-password-file", "-", input=f"{WORD}\n".encode())
+    kms.start()
+    assert login(kms, rest_client, WORD) == 200
+
+
 def test_a_password_that_nobody_could_type_is_refused(binaries, tmp_path):
     init = (binaries.kmsd, "init", "--data", tmp_path / "data")
     for content, part in [(b"one line\nanother\n", "more than one line"), (b"not\x00text\x01\x02", "not text")]:
