@@ -193,6 +193,8 @@ struct ServerCommand: ParsableCommand {
 
         @Argument(help: "Name of the web server.")
         var name: String
+        @Flag(help: "Succeed if there is no such server.")
+        var ifExists: Bool = false
         @OptionGroup var deletion: DeletionOptions
         @OptionGroup var options: ConnectionOptions
 
@@ -205,17 +207,29 @@ struct ServerCommand: ParsableCommand {
             let kms: any KeyManager = try options.connect(for: .servers)
             defer { kms.close() }
             let server: any ServerEntry = try kms.server(named: name)
+            if server.id == nil, ifExists {
+                return try Output.show(Result(name: name, remaining_keys: []), changed: false, asJSON: options.json) {
+                    Output.printable("There is no server \(name).")
+                }
+            }
             guard let id = server.id else {
                 throw CommandFailure(
                     .notFound, "there is no server \"\(name)\"",
                     remedy: "See `kmsctl server list`. For a renewer, use `kmsctl renewer remove`.")
+            }
+            // A KMS that cannot list its reports must not delay a revocation.
+            let hosts = (try? kms.allReportedServers())?.filter { $0.name == name } ?? []
+            let users = hosts.filter { !$0.is_silent }.compactMap(\.host).unique.sorted()
+            if users.contains(where: { $0 != name }) {
+                Output.note(
+                    "warning: these hosts use the credential of \(name), and all of them lose it: \(Output.firstFew(users))."
+                        + " A retired host that shares its credential needs no removal")
             }
             let notice =
                 "handshakes that still use the credential of \(name) will fail immediately"
                 + (server.lastUse.map { ". Last use: \($0)" } ?? "")
             try deletion.confirm(
                 [Deletion(kind: "server", id: id, name: name, path: "", idKey: "", notice: notice)], when: "", options)
-            let hosts = (try? kms.allReportedServers())?.filter { $0.name == name } ?? []
             let keys = try server.remove()
             kms.noteRemaining("\(name) can still sign", for: hosts, step: "remove the server there too")
             try Output.show(Result(name: name, remaining_keys: keys), changed: true, asJSON: options.json) {

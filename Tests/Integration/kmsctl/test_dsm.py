@@ -39,6 +39,7 @@ server add web1 --group sites --output {folder}/web1.kms --valid-for 2h --server
 server add till --reuse-app --output {folder}/till.kms
 server list
 server remove web1 --yes
+server remove web1 --yes --if-exists
 app update till --group other=SIGN --default-group other --address 10.0.0.0/8 --description e --disable-login
 app update till --group other --remove-group shop --address any --enable-login
 app show-key till --output {folder}/api-key
