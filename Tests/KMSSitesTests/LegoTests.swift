@@ -104,6 +104,13 @@ struct LegoTests {
         #expect((folders.first == "/own") == path.hasPrefix("/own"))
     }
 
+    @Test func gosSyntaxIsNoPartOfTheCAsError() throws {
+        let line =
+            #"&fmt.wrapError{msg:"urn:ietf:params:acme:error:serverInternal :: busy", err:(*acme.ProblemDetails)(0xc0f50)}"#
+        let message = failureMessage { try order(with: lego(version: 4, prints: line, status: 1)) }
+        #expect(message.contains(": busy; "), "\(message)")
+    }
+
     @Test func theQuotingOfLego5IsNoPartOfTheCAsError() throws {
         let line = #"level=ERROR msg=Error error="[a.test: urn:ietf:params:acme:error:dns :: no record]""#
         let message = failureMessage { try order(with: lego(version: 5, prints: line, status: 1)) }

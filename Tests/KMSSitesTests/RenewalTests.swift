@@ -218,6 +218,18 @@ final class RenewalTests: ACMEClient {
         #expect(try job().test(options).chain.der != first && kms.stored?.der == first && kms.versions.count == 1)
     }
 
+    @Test func onlyARealOrderEndsARealOrdersFailure() throws {
+        try renew()
+        options.isForced = true
+        fault = .refusesOrders
+        #expect(failureMessage { try renew() } == "refused")
+        #expect(failureMessage { _ = try job().test(options) } == "refused")
+        fault = nil
+        _ = try job().test(options)
+        #expect(try job().lastFailure()?.remedy?.contains("`kmsctl site renew www`") == true)
+        #expect(try renew() && job().lastFailure() == nil)
+    }
+
     @Test func failedOrdersAreLimitedToFiveADayAndShareOneNewKey() throws {
         try renew()
         clock.advance(days: 60)

@@ -330,6 +330,9 @@ package final class Lego: ACMEClient {
                 .issuance, message, cause: .invalidRequest,
                 remedy: "If the CA has deactivated the account, run `kmsctl renewer setup` with --new-account.")
         }
+        if problem.type == "serverInternal" {
+            return CommandFailure(.issuance, message, remedy: "The fault is the CA's, so see its status page.")
+        }
         if problem.type == "caa" {
             return CommandFailure(.issuance, message, remedy: Self.caaRemedy(forAccount: outcome.accountURL))
         }

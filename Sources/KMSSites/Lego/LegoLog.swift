@@ -139,6 +139,8 @@ final class LegoLog {
         let type = rest.prefix { $0.isASCII && $0.isLetter }.prefix(50)
         var detail =
             rest.text(after: "\", Detail:\"")?.split(separator: "\", HTTPStatus:").first ?? rest.text(after: " :: ")
+        // Go's syntax for an error that wraps the problem.
+        if let end = detail?.firstRange(of: "\", err:(")?.lowerBound { detail = detail?[..<end] }
         // lego 5 quotes the whole error, and puts each name's part in brackets.
         if line.contains(" error=\""), var quoted = detail, quoted.hasSuffix("\"") {
             quoted.removeLast()

@@ -250,7 +250,7 @@ package final class Renewal {
             due = min(recent[1] + 7 * 3_600, certificate.renewalTime)
             if due > rules.now {
                 Output.note(
-                    "the CA asks for a third renewal within a day, which waits until \(Timestamp(seconds: due).rfc3339). To order now, add --force"
+                    "the CA asks for a third renewal within a day, which waits until \(Timestamp(seconds: due).rfc3339). To order now, \(job.immediateOrder)"
                 )
             }
         }
@@ -318,7 +318,7 @@ package final class Renewal {
                 throw CommandFailure(
                     .issuance,
                     "several orders have failed, so the next one waits until \(Timestamp(seconds: next).rfc3339)",
-                    remedy: "Fix the cause that the earlier runs logged. To order now, add --force.")
+                    remedy: "Fix the cause that the earlier runs logged. To order now, \(job.immediateOrder).")
             }
             try waitForServers()
         }
@@ -371,13 +371,13 @@ package final class Renewal {
         let time = Timestamp(seconds: max(pause.end, record.backoff.nextOrder(at: rules.now))).rfc3339
         return CommandFailure(
             .issuance, "\(pause.reason), so the next order waits until \(time)", cause: .invalidRequest,
-            remedy: "The first run after that time orders again. To order now, add --force.")
+            remedy: "The first run after that time orders again. To order now, \(job.immediateOrder).")
     }
 
     private func order(_ request: CSR, in directory: String) throws -> CertificateChain {
         validation = try acme.order(request.pem, for: options.names, in: directory)
         guard let chain = state.chains(in: directory).first(where: { $0.publicKeyInfo == request.publicKey }) else {
-            throw Self.refusal("lego saved no certificate that matches the key")
+            throw refusal("lego saved no certificate that matches the key")
         }
         return chain
     }
@@ -398,21 +398,23 @@ package final class Renewal {
     private func checked(_ chain: CertificateChain) throws -> Replacement {
         var replacement = Replacement(of: current, by: chain, rules: rules)
         if options.dropsNames { replacement.usedNames = options.names }
-        if let flaw = replacement.flaw { throw Self.refusal(flaw.message) }
+        if let flaw = replacement.flaw { throw refusal(flaw.message) }
         let missing = Set(options.names).subtracting(chain.alternativeNames)
         guard missing.isEmpty else {
-            throw Self.refusal("it lacks a requested name: \(options.names.filter(missing.contains).text)")
+            throw refusal("it lacks a requested name: \(options.names.filter(missing.contains).text)")
         }
         guard try ServerCertificate(chain.certificates, rules: rules).untilRenewal > 0 else {
-            throw Self.refusal("it is already due for renewal")
+            throw refusal("it is already due for renewal")
         }
         return replacement
     }
 
-    private static func refusal(_ reason: String) -> CommandFailure {
+    private func refusal(_ reason: String) -> CommandFailure {
         CommandFailure(
             .issuance, "the new certificate was not stored: \(reason)",
-            remedy: "Check the CA, lego's options and this machine's clock. To order another one now, add --force.")
+            remedy:
+                "Check the CA, lego's options and this machine's clock. To order another one now, \(job.immediateOrder)."
+        )
     }
 
     private func retireOldKeys() throws {

@@ -116,8 +116,11 @@ package struct RenewalJob {
         try state.write(record)
     }
 
-    /// Why the last run failed, with the command that tests again.
-    func lastFailure() throws -> CommandFailure? {
+    /// How the operator skips a wait. The advice also reaches those who have not run the command, in status and alarms.
+    var immediateOrder: String { selector.map { "run `kmsctl site renew \($0)`" } ?? "add --force" }
+
+    /// Why the last run failed, with the command that ends the failure.
+    package func lastFailure() throws -> CommandFailure? {
         try lastResult(in: state.read()).problem(ofSite: selector ?? key.shellWord)
     }
 
@@ -130,7 +133,8 @@ package struct RenewalJob {
             }
             let options = failed.map { " --drop " + $0.shellWord }.joined()
             return
-                "If the site no longer needs \(Output.firstFew(failed)), run `kmsctl site renew \(selector)\(options)`."
+                "If the site no longer needs \(Output.firstFew(failed)), remove that from server_name on each server, reload"
+                + " NGINX, and run `kmsctl site renew \(selector)\(options)`."
         default:
             return nil
         }

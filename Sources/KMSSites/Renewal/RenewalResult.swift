@@ -50,6 +50,8 @@ struct RenewalResult: Codable, Equatable {
             isProven = false
             isUnprovable = nil
         }
+        // Only a real order can end a real order's failure.
+        if step == .test, failedStep == .order { return }
         failure = Failure(message: cause.message, remedy: cause.remedy, step: step)
     }
 
@@ -70,7 +72,7 @@ struct RenewalResult: Codable, Equatable {
         isProven = validation == .complete
         if isProven { provenAt = now }
         isUnprovable = isProven ? nil : true
-        failure = nil
+        if failedStep != .order { failure = nil }
     }
 
     /// A failed test is retried after an hour, or sooner with other web servers, and at most five times a day.
@@ -82,7 +84,10 @@ struct RenewalResult: Codable, Equatable {
     /// - Parameter site: the arguments with which a `site` command selects the site.
     func problem(ofSite site: String) -> CommandFailure? {
         guard let failure else { return nil }
-        let retry = "To test again now, and to see lego's messages, run `kmsctl site renew \(site) --dry-run`."
+        var retry = "To test again now, and to see lego's messages, run `kmsctl site renew \(site) --dry-run`."
+        if failedStep == .order {
+            retry = "Then run `kmsctl site renew \(site)`, which orders now, and shows lego's messages."
+        }
         return CommandFailure(
             .issuance, failedStep == .test ? "in a test order, \(failure.message)" : failure.message,
             remedy: [failure.remedy, retry].compactMap(\.self).joined(separator: " "))
