@@ -2771,6 +2771,7 @@ components:
         second_kms: { $ref: '#/components/schemas/SecondKMSs' }
         unmanaged_keys: { $ref: '#/components/schemas/UnmanagedKeys' }
         findings: { $ref: '#/components/schemas/ReportedFindings' }
+        doubts: { $ref: '#/components/schemas/Doubts' }
     Finding:
       type: object
       required: [question, level, subjects, detail]
@@ -2781,6 +2782,12 @@ components:
         subjects: { type: array, items: { type: string } }
         detail: { type: string }
         remedy: { type: string }
+        parts: { type: array, maxItems: 16, items: { type: string }, description: "What has failed, such as a server's sites" }
+    Doubts:
+      type: array
+      description: Why a server's own status is not ok for its sites, although they have not failed
+      maxItems: 32
+      items: { $ref: '#/components/schemas/Finding' }
     ReportedFindings:
       type: array
       description: The warnings and failures of the sender's own status. kmsd drops their subjects and remedies.
@@ -2882,6 +2889,7 @@ components:
               predates_restore: { type: boolean, description: Its last report has come back with a backup }
               is_ahead: { type: boolean, description: It serves a later certificate than the stored one }
               findings: { $ref: '#/components/schemas/ReportedFindings' }
+              doubts: { $ref: '#/components/schemas/Doubts' }
               troubled_sites: { type: array, items: { $ref: '#/components/schemas/ReportedSite' } }
               troubles: { type: array, items: { type: string }, description: IDs from `server_troubles` }
               alert: { type: string, enum: [stale, failing, silent], description: Present if it raises an alert }

@@ -25,7 +25,7 @@ package struct CommandFailure: Error {
             case .cannotCreate: ((2, "input"), (73, "cannot_create"))
             case .output: ((2, "input"), (74, "output"))
             case .unreachable: ((3, "unreachable"), (69, "unavailable"))
-            case .temporary: ((3, "unreachable"), (75, "temporary"))
+            case .temporary: ((3, "temporary"), (75, "temporary"))
             case .unauthenticated: ((4, "unauthenticated"), (77, "refused"))
             case .notFound: ((5, "not_found"), (66, "not_found"))
             case .issuance: ((6, "issuance"), (65, "data"))

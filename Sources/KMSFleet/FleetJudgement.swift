@@ -110,7 +110,10 @@ package struct FleetJudgement: Sendable {
         row.challenges = machine.report?.header.challenges
         row.problem = machine.report?.header.problem
         // The findings name the sites of all groups.
-        if machine.groups.allSatisfy(view.isVisible) { row.findings = machine.report?.header.findings }
+        if machine.groups.allSatisfy(view.isVisible) {
+            row.findings = machine.report?.header.findings
+            row.doubts = machine.report?.header.doubts
+        }
         row.starts = machine.report?.header.starts
         row.second_kms = machine.report?.header.second_kms
         row.unmanaged_keys = machine.report?.header.unmanaged_keys

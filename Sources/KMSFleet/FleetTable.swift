@@ -80,6 +80,8 @@ package struct FleetTable: Codable, Sendable {
         package var unmanaged_keys: [String]?
         /// Nil for an older version's report, and for a reader who sees only some of the machine's groups.
         package var findings: [Finding]?
+        /// See `ServerReport.doubts`. They are left out like the findings.
+        package var doubts: [Finding]?
         /// Its first sites that need someone to act.
         package var troubled_sites: [ServerReport.Site]?
         /// The IDs of its entries in `server_troubles`.

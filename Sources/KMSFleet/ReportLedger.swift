@@ -161,8 +161,10 @@ extension ServerReport.Site {
 extension ReceivedReport {
     /// Without the shared entries.
     fileprivate var estimatedBytes: Int {
-        let names: [String] = (header.challenges?.newNames ?? []) + (header.unmanaged_keys ?? [])
-        let entries = (header.second_kms?.count ?? 0) + (header.findings?.count ?? 0)
+        let findings = (header.findings ?? []) + (header.doubts ?? [])
+        var names = (header.challenges?.newNames ?? []) + (header.unmanaged_keys ?? [])
+        names += findings.flatMap { $0.parts ?? [] }
+        let entries = (header.second_kms?.count ?? 0) + findings.count
         return names.reduce(2_048 + 640 * entries + 8 * sites.count) { $0 + 64 + $1.utf8.count }
     }
 }

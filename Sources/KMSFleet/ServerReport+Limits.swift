@@ -30,6 +30,21 @@ extension ServerReport {
             guard let text else { return nil }
             return try clean(text, field())
         }
+        func cleanFindings(_ findings: [Finding]?, _ field: String) throws(ReportRefusal) -> [Finding]? {
+            try Self.check(count: findings?.count ?? 0, of: field, limit: Self.maxFindings)
+            return try findings?.map { original throws(ReportRefusal) in
+                try Self.check(count: original.parts?.count ?? 0, of: field + ".parts", limit: Self.maxParts)
+                var finding = original
+                finding.code = try cleanIfAny(original.code, field + ".kind")
+                finding.detail = try clean(original.detail, field + ".detail")
+                finding.parts = try original.parts?.map { part throws(ReportRefusal) in
+                    try clean(part, field + ".parts")
+                }
+                finding.subjects = []
+                finding.remedy = nil
+                return finding
+            }
+        }
         try Self.check(count: sites.count, of: "sites", limit: Self.maxSites)
         try Self.check(count: challenges?.newNames.count ?? 0, of: "challenges.new_names", limit: Self.maxNewNames)
         guard !host.isEmpty else { throw .invalid("Field \"host\" is empty") }
@@ -47,13 +62,9 @@ extension ServerReport {
         for (index, digest) in (unmanaged_keys ?? []).enumerated() {
             report.unmanaged_keys?[index] = try clean(digest, "unmanaged_keys")
         }
-        try Self.check(count: findings?.count ?? 0, of: "findings", limit: Self.maxFindings)
-        for (index, finding) in (findings ?? []).enumerated() {
-            report.findings?[index].code = try cleanIfAny(finding.code, "findings.kind")
-            report.findings?[index].detail = try clean(finding.detail, "findings.detail")
-            report.findings?[index].subjects = []
-            report.findings?[index].remedy = nil
-        }
+        report.findings = try cleanFindings(findings, "findings")
+        report.doubts = try cleanFindings(doubts, "doubts")
+        report.doubts?.removeAll { $0.level == .ok || $0.level == .failure }
         report.findings?.removeAll { $0.level < .warning }
         if let challenges {
             var names: [String] = []

@@ -100,6 +100,8 @@ package struct ServerReport: Codable, Equatable, Sendable {
     package var second_kms: [SecondKMS]?
     /// The problems that `kmsctl status` shows on that machine; nil if its kmsctl does not report them.
     package var findings: [Finding]?
+    /// Why that machine's status does not say ok for its sites, although they have not failed.
+    package var doubts: [Finding]?
     /// The public key digests of the KMS keys that NGINX uses besides `sites`. A list of the greatest length may lack some.
     package var unmanaged_keys: [String]?
     /// True if the report has come back with a backup, and else nil. No sender sets it.

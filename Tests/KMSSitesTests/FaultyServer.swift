@@ -128,6 +128,8 @@ final class FaultyServer: ServerControl {
         try web.reload(nginx, seconds: seconds)
     }
 
+    func response(to probe: HTTPProbe) -> HTTPProbe.Response { web.response(to: probe) }
+
     func certificates(at probe: TLSProbe, like expected: Certificate) throws(TLSProbe.Failure) -> [Certificate] {
         guard !isStopped else { throw TLSProbe.Failure(reason: "Connection refused", isConnected: false) }
         guard web.loaded?.der != unusable?.der else { throw TLSProbe.Failure(reason: "internal error") }

@@ -33,6 +33,7 @@ final class SimulatedServer {
     var crashesAtReload = false
     /// False if only kmsctl reaches the KMS.
     var workersReachKMS = true
+    var challengeResponse = HTTPProbe.Response.unknown
     /// The names whose challenges fail.
     var failingNames: Set<String> = []
     /// The chain that NGINX serves in its first block.
@@ -277,6 +278,8 @@ extension SimulatedServer: ServerControl {
         else { throw TLSProbe.Failure(reason: "internal error") }
         return block.chain.certificates
     }
+
+    func response(to probe: HTTPProbe) -> HTTPProbe.Response { challengeResponse }
 }
 
 extension SimulatedServer: ACMEClient {

@@ -82,7 +82,7 @@ package enum Remedy {
         case .expired:
             "Renew the KMS's certificate, or correct this machine's clock. This machine's copy of kmsd's CA certificate"
                 + " can expire too. Run `kmsctl nginx sync`, or replace it with kmsd's ca.pem."
-        case .notYetValid: "Correct this machine's clock."
+        case .notYetValid: "Compare the clocks of this machine and of the KMS, and correct the one that is wrong."
         case .clientCertificateRejected:
             "The KMS requires a client certificate that it trusts: check cert_file and key_file."
         case .unknownCA where place == .commandLine:

@@ -32,10 +32,14 @@ package struct Finding: Codable, Equatable, Sendable {
     package var subjects: [String]
     package var detail: String
     package var remedy: String?
+    /// What has failed at each subject, if the subject has several such things: the sites of a server, for example.
+    package var parts: [String]?
+    /// Whether a later check will have the answer. Without subjects, that goes for every question.
+    package private(set) var isPending: Bool = false
 
     private enum CodingKeys: String, CodingKey {
         case code = "kind"
-        case question, level, subjects, detail, remedy
+        case question, level, subjects, detail, remedy, parts
     }
 
     package var kind: FindingKind? { code.flatMap(FindingKind.init) }
@@ -63,6 +67,33 @@ package struct Finding: Codable, Equatable, Sendable {
         Finding(question, .unknown, subject, detail, remedy)
     }
 
+    /// An answer that this check could not get, and that may hide a failure which an earlier check has seen.
+    package static func pending(
+        _ question: Question, of subject: String? = nil, _ detail: String, remedy: String? = nil
+    ) -> Finding {
+        var finding = Finding(question, .unknown, subject, detail, remedy)
+        finding.isPending = true
+        return finding
+    }
+
+    /// Whether clients fail now. The kind of a later version counts by its question.
+    package var harm: FindingKind.Harm? {
+        guard level == .failure else { return nil }
+        guard let kind else { return question == .serving ? .possible : nil }
+        return kind.row.harm
+    }
+
+    /// The things that have failed, in words that stay the same from one check to the next.
+    package var failedThings: [String] {
+        if let parts {
+            return subjects.isEmpty ? parts : subjects.flatMap { subject in parts.map { "\(subject) \($0)" } }
+        }
+        // An alarm for each variation of a harmful failure's text would come at every check.
+        guard subjects.isEmpty, harm == nil else { return subjects }
+        let words = detail.split(separator: " ").filter { $0.first { $0.isLetter || $0.isNumber }?.isNumber != true }
+        return [words.joined(separator: " ")]
+    }
+
     /// Its first subjects and its detail.
     package var text: String {
         var seen: Set<String> = []
@@ -80,7 +111,9 @@ package struct Finding: Codable, Equatable, Sendable {
         var positions: [[String?]: Int] = [:]
         var result: [Finding] = []
         for finding in findings {
-            let identity = [finding.question.rawValue, finding.level.rawValue, finding.detail, finding.remedy]
+            let identity =
+                [finding.question.rawValue, finding.level.rawValue, finding.detail, finding.remedy]
+                + (finding.parts ?? [])
             if let position = positions[identity] {
                 result[position].subjects += finding.subjects
             } else {

@@ -1,27 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 
 extension FindingKind {
-    /// The columns of the table. All but the first two keep what released commands do.
+    /// The columns of the table. All but the first three keep what released commands do.
     package struct Row: Sendable {
         package let question: Finding.Question
         /// The level in `kmsctl status`, which no other command exceeds.
         package let level: Finding.Level
+        /// Nil unless clients fail now.
+        package let harm: Harm?
         /// Nil if doctor leaves the finding to status.
         package let doctor: InDoctor?
         fileprivate let traits: [Trait]
         fileprivate let name: String?
 
         init(
-            _ question: Finding.Question, _ level: Finding.Level, doctor: InDoctor? = nil, _ traits: Trait...,
-            name: String? = nil
+            _ question: Finding.Question, _ level: Finding.Level, harm: Harm? = nil, doctor: InDoctor? = nil,
+            _ traits: Trait..., name: String? = nil
         ) {
             self.question = question
             self.level = level
+            self.harm = harm
             self.doctor = doctor
             self.traits = traits
             self.name = name
         }
     }
+
+    /// How sure it is that clients fail.
+    package enum Harm: Comparable, Sendable { case possible, probable, certain }
 
     package enum Trait: Sendable {
         /// Clients get no valid handshake from the KMS, now or after NGINX's next start. `nginx check` fails.
@@ -48,6 +54,17 @@ extension FindingKind {
 
     /// The level in `nginx sync`, `nginx status` and their metrics.
     package var severity: Finding.Level { has(.passesSync) ? .warning : row.level }
+
+    /// The failure that this warning becomes once it has lasted.
+    package var whenLasting: FindingKind? {
+        switch self {
+        case .nodeDown: .cannotFailOver
+        case .runFailedRecently: .runFailed
+        case .shortOutage: .renewalBlocked
+        case .backupPending: .backupMissing
+        default: nil
+        }
+    }
 
     package func isWorse(than other: FindingKind) -> Bool { (severity, row.level) > (other.severity, other.row.level) }
 }

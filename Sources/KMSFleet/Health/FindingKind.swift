@@ -19,6 +19,8 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     case keyMissing = "key-missing"
     case keyDisabled = "key-disabled"
     case nginxStopped = "nginx-stopped"
+    /// Like `nginxStopped`, for a server that was adopted before NGINX's first start.
+    case notStarted = "not-started"
     case partlyAdopted = "partly-adopted"
     case reverted
     case fileMissing = "file-missing"
@@ -49,6 +51,8 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     case tokenFileUnreadable = "token-file-unreadable"
     case upstreamRejects = "upstream-rejects"
     case wrongStaplingFile = "wrong-stapling-file"
+    case otherAddress = "other-address"
+    case reloadPending = "reload-pending"
     case startFails = "start-fails"
     case settingsNotLoaded = "settings-not-loaded"
     case providerFileMissing = "provider-file-missing"
@@ -62,12 +66,15 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     case runFailedRecently = "run-failed-recently"
     case diskFull = "disk-full"
     case checkFailed = "check-failed"
+    /// Status could check nothing at all.
+    case statusFailed = "status-failed"
     case alarmFailed = "alarm-failed"
     case alarmUnscheduled = "alarm-unscheduled"
     case tlsExpiring = "tls-expiring"
     case caRenewed = "ca-renewed"
     case credentialExpiring = "credential-expiring"
     case credentialNotLoaded = "credential-not-loaded"
+    case credentialTouched = "credential-touched"
     case loginLimited = "login-limited"
     case keyExpiring = "key-expiring"
     case issuerExpiring = "issuer-expiring"
@@ -110,17 +117,18 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
         case .keyFile: Row(.serving, .ok)
         case .dynamic: Row(.serving, .ok)
         case .awaitingCertificate: Row(.serving, .warning, doctor: .warns(.site))
-        case .wrongName: Row(.serving, .failure, doctor: .warns(.site), .affectsClients, .passesSync)
-        case .missingName: Row(.serving, .failure, doctor: .warns(.nginx), .passesSync)
-        case .expired: Row(.serving, .failure, doctor: .fails(.site), .affectsClients)
-        case .revoked: Row(.serving, .failure, doctor: .fails(.site), .affectsClients)
-        case .invalid: Row(.serving, .failure, doctor: .failsIfDeployed(.site), .affectsClients)
-        case .notServed: Row(.serving, .failure, doctor: .failsIfDeployed(.site), .affectsClients)
-        case .handshakeFails: Row(.serving, .failure, doctor: .failsIfDeployed(.site), .affectsClients)
-        case .kmsUnavailable: Row(.serving, .failure, doctor: .failsIfDeployed(.site))
-        case .keyMissing: Row(.serving, .failure, doctor: .failsIfDeployed(.site), .preventsRenewal)
-        case .keyDisabled: Row(.serving, .failure, doctor: .failsIfDeployed(.site), .preventsRenewal)
-        case .nginxStopped: Row(.serving, .failure, .affectsClients)
+        case .wrongName: Row(.serving, .failure, harm: .certain, doctor: .warns(.site), .affectsClients, .passesSync)
+        case .missingName: Row(.serving, .failure, harm: .possible, doctor: .warns(.nginx), .passesSync)
+        case .expired: Row(.serving, .failure, harm: .certain, doctor: .fails(.site), .affectsClients)
+        case .revoked: Row(.serving, .failure, harm: .certain, doctor: .fails(.site), .affectsClients)
+        case .invalid: Row(.serving, .failure, harm: .certain, doctor: .failsIfDeployed(.site), .affectsClients)
+        case .notServed: Row(.serving, .failure, harm: .possible, doctor: .failsIfDeployed(.site), .affectsClients)
+        case .handshakeFails: Row(.serving, .failure, harm: .certain, doctor: .failsIfDeployed(.site), .affectsClients)
+        case .kmsUnavailable: Row(.serving, .failure, harm: .probable, doctor: .failsIfDeployed(.site))
+        case .keyMissing: Row(.serving, .failure, harm: .certain, doctor: .failsIfDeployed(.site), .preventsRenewal)
+        case .keyDisabled: Row(.serving, .failure, harm: .certain, doctor: .failsIfDeployed(.site), .preventsRenewal)
+        case .nginxStopped: Row(.serving, .failure, harm: .certain, .affectsClients)
+        case .notStarted: Row(.serving, .failure, name: "nginx-stopped")
         case .partlyAdopted: Row(.restart, .warning, doctor: .warns(.site))
         case .reverted: Row(.restart, .failure, doctor: .failsIfDeployed(.site), .affectsClients, .preventsRenewal)
         case .fileMissing: Row(.restart, .failure, doctor: .failsIfManaged(.site), .affectsClients)
@@ -147,8 +155,10 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
         // This machine.
         case .moduleMissing: Row(.serving, .warning, doctor: .warns(.nginx))
         case .tokenFileUnreadable: Row(.serving, .failure, doctor: .warns(.expiry))
-        case .upstreamRejects: Row(.serving, .failure, doctor: .fails(.nginx))
-        case .wrongStaplingFile: Row(.serving, .failure, doctor: .fails(.nginx))
+        case .upstreamRejects: Row(.serving, .failure, harm: .possible, doctor: .fails(.nginx))
+        case .wrongStaplingFile: Row(.serving, .failure, harm: .possible, doctor: .fails(.nginx))
+        case .otherAddress: Row(.serving, .warning, doctor: .warns(.nginx))
+        case .reloadPending: Row(.restart, .warning, doctor: .warns(.nginx))
         case .startFails: Row(.restart, .failure, doctor: .fails(.nginx))
         case .settingsNotLoaded: Row(.restart, .warning, doctor: .warns(.nginx))
         case .providerFileMissing: Row(.restart, .warning)
@@ -162,12 +172,14 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
         case .runFailedRecently: Row(.renewal, .warning)
         case .diskFull: Row(.renewal, .failure, doctor: .fails(.renewal))
         case .checkFailed: Row(.renewal, .failure, doctor: .warns(.site))
+        case .statusFailed: Row(.serving, .failure, harm: .possible, name: "check-failed")
         case .alarmFailed: Row(.renewal, .failure)
         case .alarmUnscheduled: Row(.renewal, .warning)
         case .tlsExpiring: Row(.renewal, .failure, doctor: .warns(.tls))
         case .caRenewed: Row(.renewal, .warning, doctor: .warns(.tls))
         case .credentialExpiring: Row(.renewal, .failure, doctor: .warns(.authentication))
         case .credentialNotLoaded: Row(.renewal, .failure, doctor: .warns(.authentication))
+        case .credentialTouched: Row(.renewal, .warning, doctor: .warns(.authentication))
         case .loginLimited: Row(.renewal, .warning, doctor: .warns(.authentication))
         case .keyExpiring: Row(.renewal, .failure, doctor: .warns(.expiry))
         case .issuerExpiring: Row(.renewal, .failure, doctor: .warns(.expiry))
@@ -190,7 +202,7 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
         case .backupFailed: Row(.backup, .failure, doctor: .warns(.backup))
 
         // A fleet's sites and machines, as their reports show them.
-        case .siteExpired: Row(.renewal, .failure)
+        case .siteExpired: Row(.renewal, .failure, harm: .certain)
         case .siteExpiring: Row(.renewal, .failure, name: "expiry")
         case .damagedChain: Row(.renewal, .failure)
         case .placeholder: Row(.renewal, .warning)
@@ -198,8 +210,8 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
         case .renewerSilent: Row(.renewal, .failure)
         case .renewalFailed: Row(.renewal, .failure)
         case .unsharedRenewal: Row(.renewal, .failure)
-        case .serverFailing: Row(.serving, .failure)
-        case .serverSilent: Row(.serving, .failure)
+        case .serverFailing: Row(.serving, .failure, harm: .possible)
+        case .serverSilent: Row(.serving, .failure, harm: .possible)
         case .serverStale: Row(.serving, .warning)
         case .serverStuck: Row(.renewal, .failure)
         }

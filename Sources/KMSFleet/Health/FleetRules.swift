@@ -63,6 +63,8 @@ package enum FleetRules {
         let found = machine.is_silent ? [silence(of: machine)] : machine.reportedFindings + staleness(of: machine)
         return found.map { original in
             var finding = original
+            // An older version's report has the sites only in other fields.
+            if !original.subjects.isEmpty { finding.parts = original.subjects }
             finding.subjects = [machine.title]
             finding.detail = original.text
             finding.remedy = Trouble.of(original, on: machine.role).remedy
@@ -79,7 +81,9 @@ package enum FleetRules {
         guard let time = machine.last_report else { return Finding(kind, "the machine has never reported") }
         // A survey by handshakes gives an unreachable server this time.
         if time == 0, let problem = machine.problem { return Finding(kind, problem) }
-        return Finding(kind, "the machine's last report is from \(Timestamp(seconds: time).rfc3339)")
+        let lastReport = "the machine's last report is from \(Timestamp(seconds: time).rfc3339)"
+        guard machine.role == .server else { return Finding(kind, lastReport) }
+        return Finding(kind, lastReport + ". If the server cannot reach the KMS, its handshakes are failing")
     }
 
     private static func staleness(of machine: FleetTable.Server) -> [Finding] {
@@ -96,26 +100,36 @@ package enum FleetRules {
         if machine.predates_restore == true, !machine.is_silent {
             let question: Finding.Question = machine.role == .server ? .serving : .renewal
             let detail = "the machine's last report is from before the restore of the KMS"
-            found = [.unknown(question, of: machine.title, detail, remedy: "Run `kmsctl status` on that machine.")]
+            found = [.pending(question, of: machine.title, detail, remedy: "Run `kmsctl status` on that machine.")]
         }
         guard machine.role == .server else { return found }
         for question in [Finding.Question.serving, .restart, .failover]
         where !found.contains(where: { $0.question == question }) {
-            if let success = success(of: machine, at: question, now: now) {
-                found.append(.ok(question, of: machine.title, success))
-            } else {
-                found.append(
-                    .unknown(question, of: machine.title, "the server has not confirmed this in a recent report"))
-            }
+            found.append(answer(of: machine, to: question, at: now))
         }
         return found
     }
 
-    private static func success(of server: FleetTable.Server, at question: Finding.Question, now: Int64) -> String? {
+    /// The answer to a question for which the server has reported no problem.
+    private static func answer(of server: FleetTable.Server, to question: Finding.Question, at now: Int64) -> Finding {
+        let unconfirmed = "the server has not confirmed this in a recent report"
+        guard let time = server.last_report else { return .unknown(question, of: server.title, unconfirmed) }
         // After an outage, an old report does not make a server silent.
-        guard let time = server.last_report, server.predates_restore != true,
-            !FleetClock(now: now).isSilent(since: time)
-        else { return nil }
+        guard server.predates_restore != true, !FleetClock(now: now).isSilent(since: time) else {
+            return .pending(question, of: server.title, unconfirmed)
+        }
+        if var doubt = server.doubts?.first(where: { $0.question == question }) {
+            doubt.subjects = [server.title]
+            doubt.remedy = "Run `kmsctl status` on the server."
+            return doubt
+        }
+        guard let success = success(of: server, at: question) else {
+            return .unknown(question, of: server.title, unconfirmed)
+        }
+        return .ok(question, of: server.title, success)
+    }
+
+    private static func success(of server: FleetTable.Server, at question: Finding.Question) -> String? {
         let hasFailure = server.standing == .failing
         switch question {
         case .serving where !hasFailure: return "the last sync found no failure"

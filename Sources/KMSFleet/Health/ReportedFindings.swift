@@ -2,21 +2,35 @@
 
 extension ServerReport {
     package static var maxFindings: Int { 32 }
+    package static var maxParts: Int { 16 }
 
     /// Adds the worst problems. Call it last, because it also fills in `problem` for readers that know no findings.
     package mutating func setFindings(_ all: [Finding]) {
         let worst = Finding.merged(all.filter { $0.level >= .warning }).worstFirst.prefix(Self.maxFindings)
-        let short = worst.map { original in
-            var finding = original
-            finding.subjects = []
-            finding.detail = Self.bounded(original.text)
-            // A reader must not be told to run a command that another machine has chosen.
-            finding.remedy = nil
-            return finding
-        }
+        let short = worst.map(Self.shortened)
         findings = short
         let shown = Set(sites.filter { $0.isFailure && $0.isInUse }.map(\.state))
         if problem == nil { problem = short.first { $0.level == .failure && !shown.contains($0.code ?? "") }?.detail }
+    }
+
+    /// Adds the server's worst answer to each question, among those that are neither ok nor failures.
+    package mutating func setDoubts(_ all: [Finding]) {
+        let open = Finding.merged(all.filter { $0.level == .unknown || $0.level == .warning }).worstFirst
+        let worst = Finding.Question.allCases.compactMap { question in open.first { $0.question == question } }
+        doubts = worst.isEmpty ? nil : worst.map(Self.shortened)
+    }
+
+    private static func shortened(_ original: Finding) -> Finding {
+        var finding = original
+        finding.subjects = []
+        finding.detail = bounded(original.text)
+        // A reader must not be told to run a command that another machine has chosen.
+        finding.remedy = nil
+        let things = Set(original.failedThings).sorted().map(bounded)
+        // The count tells a further failure from those that have no room.
+        finding.parts = things.count > maxParts ? things.prefix(maxParts - 1) + ["\(things.count) in all"] : things
+        if things.isEmpty { finding.parts = nil }
+        return finding
     }
 
     /// The start of a text that fits into a field.

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import CommandSupport
 import KMSAdmin
 import KMSChains
 import KMSSupport
@@ -16,6 +17,8 @@ package struct NginxSite {
     /// False for a block that only inherits its certificate, and serves plain HTTP.
     package fileprivate(set) var acceptsTLS: Bool = true
     fileprivate var listeners: [Listener] = []
+    /// The addresses with one of its ports on which only other blocks listen, although it means to serve all addresses.
+    fileprivate var missedListeners: [(address: String, listener: Listener)] = []
 
     fileprivate struct Listener {
         let address: String
@@ -27,15 +30,28 @@ package struct NginxSite {
 
     /// Returns nil if no handshake from this machine can select the block, as with QUIC alone or STARTTLS.
     package func probe(for chain: CertificateChain) -> TLSProbe? {
+        listeners.lazy.compactMap { Self.probe(at: $0, for: chain) }.first
+    }
+
+    /// One probe for each of its addresses that this machine has.
+    package func probes(for chain: CertificateChain) -> [TLSProbe] {
+        listeners.compactMap { Self.probe(at: $0, for: chain) }
+    }
+
+    /// The probes with its name for the addresses that it misses, each with the address of the `listen` line.
+    package func probesOfOtherBlocks(for chain: CertificateChain) -> [(address: String, probe: TLSProbe)] {
+        missedListeners.compactMap { address, listener in Self.probe(at: listener, for: chain).map { (address, $0) } }
+    }
+
+    private static func probe(at listener: Listener, for chain: CertificateChain) -> TLSProbe? {
+        guard listener.isDefault || !listener.names.isEmpty, let address = SocketAddress(listener.address),
+            address.isLocal
+        else { return nil }
         let covered = chain.names
-        for listener in listeners where listener.isDefault || !listener.names.isEmpty {
-            guard let address = SocketAddress(listener.address), address.isLocal else { continue }
-            let name = listener.names.first { [$0].notCovered(by: covered).isEmpty }
-            var probe = TLSProbe(address, serverName: (name ?? (listener.isDefault ? nil : listener.names.first))?.text)
-            probe.usesProxyProtocol = listener.usesProxyProtocol
-            return probe
-        }
-        return nil
+        let name = listener.names.first { [$0].notCovered(by: covered).isEmpty }
+        var probe = TLSProbe(address, serverName: (name ?? (listener.isDefault ? nil : listener.names.first))?.text)
+        probe.usesProxyProtocol = listener.usesProxyProtocol
+        return probe
     }
 }
 
@@ -68,6 +84,18 @@ extension NginxConfiguration {
                 }
             }
         }
+        let tlsAddresses = Set(parameters.filter { $0.value.contains("ssl") }.keys)
+        let visited = tlsAddresses.filter {
+            !$0.hasPrefix("127.0.0.1:") && !$0.hasPrefix("[::1]:") && !$0.hasPrefix("localhost:")
+        }
+        let visitedAddresses = Dictionary(grouping: visited.sorted(), by: Self.port)
+        func listener(at address: String, isDefault: Bool, names: [AlternativeName]) -> NginxSite.Listener? {
+            Self.localAddress(for: address) { parameters[$0] != nil }.map { target in
+                NginxSite.Listener(
+                    address: target, isDefault: isDefault,
+                    usesProxyProtocol: parameters[address]?.contains("proxy_protocol") == true, names: names)
+            }
+        }
         return blocks.enumerated().compactMap { index, block in
             let isServer = block.directives["listen"] != nil || httpServers.contains(index)
             guard isServer, !isOn("ssl_reject_handshake", in: block) else { return nil }
@@ -79,22 +107,33 @@ extension NginxConfiguration {
             if httpServers.contains(index), block.directives["listen"]?.joined().contains("quic") != true {
                 site.acceptsTLS = listens(index).contains { parameters[$0.address]?.contains("ssl") == true }
             }
-            for (address, _) in listens(index) where parameters[address]?.contains("ssl") == true {
-                // A wildcard gets only the addresses that no other block names.
-                let port = String(address.split(separator: ":").last ?? "")
-                let hosts = ["*:" + port: ["127.0.0.1:", "127.0.0.254:"], "[::]:" + port: ["[::1]:"]][address]
-                guard
-                    let target = hosts == nil
-                        ? address : hosts?.map({ $0 + port }).first(where: { parameters[$0] == nil })
-                else { continue }
-                site.listeners.append(
-                    NginxSite.Listener(
-                        address: target, isDefault: defaults[address] == index,
-                        usesProxyProtocol: parameters[address]?.contains("proxy_protocol") == true,
-                        names: site.names.filter { owners[address]?[$0] == index }))
+            let addresses = listens(index).map(\.address).filter(tlsAddresses.contains)
+            site.listeners = addresses.compactMap { address in
+                listener(
+                    at: address, isDefault: defaults[address] == index,
+                    names: site.names.filter { owners[address]?[$0] == index })
+            }
+            let wildcardPorts = addresses.filter(Self.isWildcard).compactMap(Self.port).unique
+            for address in wildcardPorts.flatMap({ visitedAddresses[$0] ?? [] }) where !addresses.contains(address) {
+                // Another block can serve the name there.
+                let names = site.names.filter { owners[address]?[$0] == nil }
+                if let listener = listener(at: address, isDefault: false, names: names) {
+                    site.missedListeners.append((address, listener))
+                }
             }
             return site.certificates.isEmpty ? nil : site
         }
+    }
+
+    package static func port(of address: String) -> UInt16? { UInt16(address.split(separator: ":").last ?? "") }
+
+    private static func isWildcard(_ address: String) -> Bool { address.hasPrefix("*:") || address.hasPrefix("[::]:") }
+
+    /// Where a client on this machine reaches a listener. A wildcard gets only the addresses that no other block names.
+    package static func localAddress(for address: String, isNamed: (String) -> Bool) -> String? {
+        guard isWildcard(address), let port = port(of: address) else { return address }
+        let hosts = address.hasPrefix("*") ? ["127.0.0.1", "127.0.0.254"] : ["[::1]"]
+        return hosts.map { "\($0):\(port)" }.first { !isNamed($0) }
     }
 
     /// The address of a `listen` directive, with a host and a port.

@@ -16,7 +16,7 @@ package enum Served {
     case reloadRejected, stopped, unused
 
     /// Makes a handshake, and compares the chain. Every command uses this check.
-    init(_ chain: CertificateChain, at probe: TLSProbe, _ control: any ServerControl) {
+    package init(_ chain: CertificateChain, at probe: TLSProbe, _ control: any ServerControl) {
         do {
             let sent = try control.certificates(at: probe, like: chain.leaf)
             if chain.isSent(as: sent) {

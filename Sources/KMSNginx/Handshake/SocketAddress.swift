@@ -29,7 +29,7 @@ package struct SocketAddress: Hashable, Sendable {
     }
 
     /// Whether this machine has the address now. A standby server can listen on a floating address that it lacks.
-    var isLocal: Bool {
+    package var isLocal: Bool {
         if family == AF_UNIX || (family == AF_INET && bytes[4] == 127) { return true }
         // This sends nothing. The source of a route to a local address is that address.
         guard let socket = connect(SOCK_DGRAM) else { return false }
@@ -40,6 +40,21 @@ package struct SocketAddress: Hashable, Sendable {
         }
         // Family and port come first.
         return status == 0 && source.dropFirst(4) == bytes.dropFirst(4)
+    }
+
+    /// Whether a socket with NGINX's options cannot be bound to the address. The test does not listen.
+    var isInUse: Bool {
+        let socket = openSocket(family: family, type: CInt(SOCK_STREAM.rawValue), protocol: 0)
+        guard socket >= 0 else { return false }
+        defer { close(socket) }
+        var on = CInt(1)
+        let size = socklen_t(MemoryLayout<CInt>.size)
+        setsockopt(socket, SOL_SOCKET, SO_REUSEADDR, &on, size)
+        if family == AF_INET6 { setsockopt(socket, CInt(IPPROTO_IPV6), IPV6_V6ONLY, &on, size) }
+        let status = bytes.withUnsafeBytes {
+            bind(socket, $0.baseAddress?.assumingMemoryBound(to: sockaddr.self), socklen_t($0.count))
+        }
+        return status != 0 && errno == EADDRINUSE
     }
 
     /// Returns a blocking socket with timeouts. After nil, errno has the cause.

@@ -15,7 +15,7 @@ package struct TLSProbe: Hashable {
         package let reason: String
         package let isConnected: Bool
         /// Whether the connection failed or timed out, so that another handshake would too.
-        let isUnresponsive: Bool
+        package let isUnresponsive: Bool
 
         package init(reason: String, isConnected: Bool = true, isTimeout: Bool = false) {
             self.reason = reason

@@ -73,4 +73,11 @@ package final class LoadedState {
         // A restored file can have an old modification time, but not an old change time.
         return status.st_ctim.seconds > loadTime
     }
+
+    /// Unlike `hasChanged`, this ignores a new owner or mode, and misses a restored file.
+    package func hasNewContent(_ file: String) -> Bool {
+        var status = stat()
+        guard let loadTime, stat(file, &status) == 0 else { return false }
+        return min(status.st_mtim.seconds, status.st_ctim.seconds) > loadTime
+    }
 }

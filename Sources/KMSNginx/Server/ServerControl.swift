@@ -15,6 +15,8 @@ package protocol ServerControl {
 
     /// Makes a handshake, and returns the certificates as they were sent. There is at least one.
     func certificates(at probe: TLSProbe, like expected: Certificate) throws(TLSProbe.Failure) -> [Certificate]
+
+    func response(to probe: HTTPProbe) -> HTTPProbe.Response
 }
 
 package struct Reload {
@@ -59,6 +61,8 @@ struct ShellControl: ServerControl {
     func certificates(at probe: TLSProbe, like expected: Certificate) throws(TLSProbe.Failure) -> [Certificate] {
         try probe.certificates(like: expected)
     }
+
+    func response(to probe: HTTPProbe) -> HTTPProbe.Response { probe.send() }
 
     private func workers(of nginx: NginxConfiguration?) -> Set<String> {
         nginx.flatMap(NginxProcess.init)?.workers ?? []

@@ -319,6 +319,7 @@ final class SiteRepair {
         let observer = try Observer(host)
         var options: SiteSync.Options = .deployment
         options.coversGroup = coversGroup
+        options.isAdoption = true
         let sync = SiteSync(observer, options: options)
         return (try sync.run(observer.inventory.sites.filter { files.contains($0.keyFile) }), sync.failure)
     }

@@ -49,7 +49,7 @@ package struct Alarm {
     package static func send(_ findings: [Finding], text: String) throws {
         try deliver { alarm, history in
             guard let alarm else { return }
-            let verdict = history.announce(findings, at: Timestamp.now.seconds)
+            let verdict = history.rule.announce(findings, at: Timestamp.now.seconds)
             try alarm.run(verdict, text, &history)
             // Only a message can show that the command works again.
             if history.hasLostMessage { try alarm.runTest(&history) }
@@ -88,7 +88,7 @@ package struct Alarm {
         try run(.test, "This is a test of the alarm of `kmsctl status` on \(ServerReport.hostName).", &history)
     }
 
-    private func run(_ verdict: AlarmHistory.Verdict, _ text: String, _ history: inout AlarmHistory) throws {
+    private func run(_ verdict: AlarmRule.Verdict, _ text: String, _ history: inout AlarmHistory) throws {
         do {
             try Subprocess.run(
                 command + [verdict.rawValue], environment: .only(variables), seconds: Self.timeoutSeconds,

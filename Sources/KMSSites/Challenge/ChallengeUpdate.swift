@@ -18,6 +18,25 @@ struct ChallengeUpdate {
         let isComplete: Bool
     }
 
+    /// What NGINX should answer.
+    private struct Plan {
+        var renewers: [RenewerRecord] = []
+        /// The blocks that need the include.
+        var blocks: Set<Int> = []
+        /// The host names by thumbprint; nil keeps the present ones.
+        var names: [String: Set<String>]?
+        /// The names that have no certificate yet.
+        var newNames: [(name: String, renewer: RenewerRecord)] = []
+    }
+
+    struct Outcome {
+        /// What NGINX answers, by thumbprint.
+        var challenges: [String: ServerReport.Challenges] = [:]
+        var changedFiles: [String] = []
+        /// Why NGINX does not answer for a name that awaits its first certificate.
+        var gap: CommandFailure?
+    }
+
     private let observer: Observer
     private var nginx: LocalNginx { observer.inventory.nginx }
     private var challenge: HTTPChallenge { observer.challenge }
@@ -25,18 +44,45 @@ struct ChallengeUpdate {
     init(_ observer: Observer) { self.observer = observer }
 
     /// Writes the snippet if the configuration includes it, because NGINX neither starts nor passes a test without it.
-    func writeMissingSnippet() throws {
-        guard challenge.isSnippetMissing else { return }
+    ///
+    /// - Returns: the files that it has written.
+    func writeMissingSnippet() throws -> [String] {
+        guard challenge.isSnippetMissing else { return [] }
         let transaction = Transaction(nginx.server)
         let state = observer.inventory.sites.compactMap(\.renewal).first { $0.httpPort != nil }?.stateDirectory
         let renewers = observer.groupSlots.flatMap { (try? $0.renewers().values).map(Array.init) ?? [] }
         let new = HTTPChallenge(nginx, stateDirectory: state)
         try new.write(new.snippet(withWebroot: state != nil, renewers: renewers), in: transaction)
         try observer.refresh()
+        return [challenge.file]
     }
 
-    /// Returns what NGINX answers afterwards, by thumbprint. During an outage it changes nothing.
-    func run() throws -> [String: ServerReport.Challenges] {
+    /// During an outage it changes nothing.
+    func run() throws -> Outcome {
+        var outcome = Outcome()
+        guard let plan = try plan() else { return outcome }
+        if let names = plan.names { try challenge.names.set(names) }
+        outcome.changedFiles = try updateConfiguration(plan)
+        observer.forgetChallengeTests()
+        for renewer in plan.renewers {
+            outcome.challenges[renewer.thumbprint] = .init(thumbprint: renewer.thumbprint, newNames: [])
+        }
+        for (name, renewer) in plan.newNames {
+            if let gap = challenge.gap(for: [name], of: renewer) ?? observer.challengeTest.gap(for: [name], of: renewer)
+            {
+                outcome.gap = outcome.gap ?? gap
+            } else {
+                outcome.challenges[renewer.thumbprint]?.newNames.append(name)
+            }
+        }
+        return outcome
+    }
+
+    /// The files that `run` would change.
+    func plannedFiles() throws -> [String] { try plan().flatMap(edits)?.files ?? [] }
+
+    /// Returns nil if there is nothing to do.
+    private func plan() throws -> Plan? {
         var renewers: [RenewerRecord] = []
         var sites: [(site: StoredSite, renewer: RenewerRecord)] = []
         var partlyRead: [RenewerRecord] = []
@@ -46,7 +92,7 @@ struct ChallengeUpdate {
                 group = try self.group(in: slot)
             } catch let failure as CommandFailure where failure.endsRun || failure.isRefusal || !slot.takesReports {
                 // Each site that depends on this slot or its renewer has the cause as its state.
-                return [:]
+                return nil
             }
             renewers += group.renewers.values
             if !group.isComplete { partlyRead += group.renewers.values }
@@ -54,18 +100,15 @@ struct ChallengeUpdate {
                 group.renewers[site.groupID].map { (site, $0) }
             }
         }
-        var blocks = ownBlocksWithoutInclude
+        var plan = Plan(renewers: renewers, blocks: ownBlocksWithoutInclude)
         guard !renewers.isEmpty || !challenge.installed.nameDirectories.isEmpty else {
-            if !blocks.isEmpty { try updateConfiguration([], blocks: blocks) }
-            return [:]
+            return plan.blocks.isEmpty ? nil : plan
         }
         let followed = observer.inventory.sites.filter { $0.isManaged && !$0.isRenewedBySync }
         let servedKeys = Set(followed.filter { observer.inventory.uses.contains($0.certificateFile) }.map(\.key))
         let files = Dictionary(grouping: followed, by: \.key)
         let foreignNames = namesWithOtherCertificates(besides: followed)
         var names: [String: Set<String>] = [:]
-        var result: [String: ServerReport.Challenges] = [:]
-        for renewer in renewers { result[renewer.thumbprint] = .init(thumbprint: renewer.thumbprint, newNames: []) }
         for (site, renewer) in sites {
             let all = site.chain.siteNames.filter(Self.isFileName)
             let certified = site.chain.establishedNames
@@ -75,20 +118,17 @@ struct ChallengeUpdate {
             let managed = isServed ? all : all.filter { new.contains($0) || !foreignNames.contains($0) }
             names[renewer.thumbprint, default: []].formUnion(managed)
             let uses = (files[site.key] ?? []).flatMap { observer.inventory.uses.sites(using: $0.certificateFile) }
-            blocks.formUnion(
+            plan.blocks.formUnion(
                 challenge.receivers(of: isServed ? all : new, port: renewer.httpPort, own: uses.map(\.block)))
-            result[renewer.thumbprint]?.newNames += new.filter { name in
-                let receivers = challenge.servers(for: [name], port: renewer.httpPort)
-                return !receivers.isEmpty && (challenge.canEdit || receivers.allSatisfy(challenge.isIncluded))
-            }
+            plan.newNames += new.map { ($0, renewer) }
         }
         for renewer in partlyRead {
             let others = Set(renewers.map(\.thumbprint)).subtracting([renewer.thumbprint])
             names[renewer.thumbprint, default: []].formUnion(challenge.names.all(exceptOf: others))
         }
-        try challenge.names.set(names)
-        try updateConfiguration(renewers, blocks: challenge.canEdit ? blocks : [])
-        return result
+        plan.names = names
+        if !challenge.canEdit { plan.blocks = [] }
+        return plan
     }
 
     /// The blocks that would not answer the challenges of this server's own renewals.
@@ -125,23 +165,31 @@ struct ChallengeUpdate {
         HostName.parse(name) == name || AlternativeName(address: name) != nil
     }
 
-    private func updateConfiguration(_ renewers: [RenewerRecord], blocks: Set<Int>) throws {
+    /// Returns nil if no block has the include, or needs it.
+    private func edits(for plan: Plan) -> (editor: ConfigurationEditor, snippet: ChallengeSnippet, files: [String])? {
         var editor = ConfigurationEditor(nginx.configuration.contents)
-        let additions = challenge.addIncludes(to: blocks, &editor)
-        guard challenge.isIncludedAnywhere || !additions.isEmpty else { return }
-        let snippet = challenge.snippet(withWebroot: challenge.installed.webroot != nil, renewers: renewers)
+        let additions = challenge.addIncludes(to: plan.blocks, &editor)
+        guard challenge.isIncludedAnywhere || !additions.isEmpty else { return nil }
+        let snippet = challenge.snippet(withWebroot: challenge.installed.webroot != nil, renewers: plan.renewers)
+        return (editor, snippet, editor.files + (snippet == challenge.installed ? [] : [challenge.file]))
+    }
+
+    /// Returns the files that it has changed.
+    private func updateConfiguration(_ plan: Plan) throws -> [String] {
+        guard let (editor, snippet, files) = edits(for: plan) else { return [] }
         let awaitsReload = LoadedState(nginx.configuration)?.hasChanged(challenge.file) == true
-        guard snippet != challenge.installed || !additions.isEmpty || awaitsReload else { return }
+        guard !files.isEmpty || awaitsReload else { return [] }
         try Transaction.run(nginx) { transaction in
             try challenge.write(snippet, in: transaction)
             try editor.apply(in: transaction)
             try transaction.testAndReload(nginx)
         }
-        if !additions.isEmpty {
+        if !editor.files.isEmpty {
             Output.note(
                 "added `\(challenge.directive)` to \(Output.firstFew(editor.files)). If a template writes that file, add the line there too"
             )
         }
         try observer.refresh()
+        return files
     }
 }

@@ -14,6 +14,20 @@ struct HTTPChallenge {
         var byName: [String: Int] = [:]
         /// kmsctl does not evaluate regular expressions and trailing wildcards, so any of these blocks may match.
         var withPatterns: [Int] = []
+        var usesProxyProtocol: Bool = false
+
+        /// The blocks that can get a request for this host.
+        func servers(for host: String) -> [Int] {
+            let forms = [host] + host.indices.filter { host[$0] == "." }.map { "*" + host[$0...] }
+            guard let named = forms.compactMap({ byName[$0] }).first else { return withPatterns + [defaultServer] }
+            return [named]
+        }
+    }
+
+    /// An address of this machine, and the blocks that can get a host's requests there.
+    struct Route: Hashable {
+        let address: String
+        let servers: [Int]
     }
 
     private let nginx: LocalNginx
@@ -76,9 +90,10 @@ struct HTTPChallenge {
             }
             for words in directives["listen"] ?? [["80"]] where !words.contains("ssl") && !words.contains("quic") {
                 let address = NginxConfiguration.address(ofListen: words.first ?? "")
-                guard let port = UInt16(address.split(separator: ":").last ?? "") else { continue }
+                guard let port = NginxConfiguration.port(of: address) else { continue }
                 var listener = listeners[port]?.removeValue(forKey: address) ?? Listener(defaultServer: index)
                 if words.contains("default_server") || words.contains("default") { listener.defaultServer = index }
+                if words.contains("proxy_protocol") { listener.usesProxyProtocol = true }
                 for name in (directives["server_name"] ?? []).joined().map({ $0.lowercased() }) {
                     if name.hasPrefix("~") || name.hasSuffix("*") || name == "$hostname" {
                         listener.withPatterns.append(index)
@@ -135,17 +150,19 @@ struct HTTPChallenge {
 
     /// The blocks that can get a request for one of these hosts.
     func servers(for hosts: [String], port: UInt16) -> Set<Int> {
-        var found: Set<Int> = []
-        for host in hosts {
-            let forms = [host] + host.indices.filter { host[$0] == "." }.map { "*" + host[$0...] }
-            for listener in (listeners[port] ?? [:]).values {
-                found.formUnion(
-                    forms.compactMap { listener.byName[$0] }.first.map { [$0] } ?? listener.withPatterns + [
-                        listener.defaultServer
-                    ])
-            }
+        Set((listeners[port] ?? [:]).values.flatMap { hosts.flatMap($0.servers) })
+    }
+
+    /// The ways by which a plain request from this machine reaches the host.
+    func routes(of host: String, port: UInt16) -> [Route] {
+        let all = listeners[port] ?? [:]
+        return all.sorted { $0.key < $1.key }.compactMap { address, listener in
+            guard !listener.usesProxyProtocol,
+                let local = NginxConfiguration.localAddress(for: address, isNamed: { all[$0] != nil }),
+                SocketAddress(local)?.isLocal == true
+            else { return nil }
+            return Route(address: local, servers: listener.servers(for: host))
         }
-        return found
     }
 
     func servers(for site: SiteList.Entry) -> Set<Int> {

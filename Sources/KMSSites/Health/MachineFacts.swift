@@ -26,6 +26,18 @@ package struct MachineFacts {
 
     package typealias SecondKMS = (kind: SecondKMSKind, endpoint: String, state: SecondKMSState)
 
+    /// The site's file has a new certificate, but NGINX serves one with this validity.
+    package typealias UnloadedCertificate = (site: String, served: ClosedRange<Int64>)
+
+    package enum AddressFaultKind {
+        /// The site's block listens on the address, and the handshake has this fault.
+        case ownListener(String)
+        /// Only other blocks listen on this address.
+        case otherBlock(String)
+    }
+
+    package typealias AddressFault = (site: String, kind: AddressFaultKind)
+
     // NGINX
     package var start: Result<Void, CommandFailure>?
     package var missingModule: (configuration: String, remedy: String)?
@@ -35,6 +47,14 @@ package struct MachineFacts {
     package var changedSettingsFile: String?
     /// The credential's file, if it has changed since NGINX's last reload, and the workers cannot read it themselves.
     package var changedCredentialFile: String?
+    /// The same file, if only its name, owner or mode is known to have changed.
+    package var touchedCredentialFile: String?
+    /// The addresses of `listen` lines on which another program listens.
+    package var takenAddresses: [String] = []
+    /// A configuration file that was written after the last reload.
+    package var unloadedFile: String?
+    package var unloadedCertificates: [UnloadedCertificate] = []
+    package var addressFaults: [AddressFault] = []
     package var unreadableTokenFiles: [(path: String, worker: String)] = []
     package var certificatesWithoutClientAuth: [(directive: String, path: String)] = []
     package var staplingFiles: [(path: String, certificate: String, fits: Bool, isCertificateReplaced: Bool)] = []
@@ -42,13 +62,15 @@ package struct MachineFacts {
     // The KMS
     package var endDates: [EndDate] = []
     package var loginLimits: [CommandFailure] = []
-    package var failedLogins: [CommandFailure] = []
+    package var failedLogins: [Obstacle] = []
     /// When this machine's copy of a CA certificate expires, which kmsd has renewed.
     package var outdatedCAs: [(endpoint: String, expiry: Int64)] = []
     /// One list for each slot.
     package var secondKMSs: [[SecondKMS]] = []
 
     // Renewal
+    /// What keeps a renewer from seeing its sites, with the endpoint of its KMS.
+    package var failedRenewers: [Obstacle] = []
     package var renewalObstacles: [Obstacle] = []
     package var renewalAdvice: [Obstacle] = []
     package var rotations: [RotationFacts] = []

@@ -20,13 +20,12 @@ package struct MachineHealth {
 
     package private(set) var roles: [Role] = []
     package private(set) var findings: [Finding] = []
+    private var views: MachineViews = MachineViews()
     private var web: WebServerHealth?
     private let timers: Timers = .init()
     private let now: Int64 = Timestamp.now.seconds
     /// When each timer's job last recorded its result.
     private var lastRuns: [String: Int64] = [:]
-    /// What this machine's renewers have last reported.
-    private var ownReports: [Finding] = []
     /// The keys that a renewer's or an administrator's view has covered.
     private var seenKeys: Set<String> = []
     private var renewedKeys: Set<String> = []
@@ -43,22 +42,18 @@ package struct MachineHealth {
         let folders = try RenewerFolder.all(in: state)
         if !folders.isEmpty { roles.append(.renewer) }
         if let state, folders.isEmpty {
-            findings.append(.unknown(.renewal, "\(state) has no renewer", remedy: "Check --state."))
+            views.direct.append(.unknown(.renewal, "\(state) has no renewer", remedy: "Check --state."))
         }
         for folder in folders { addRenewer(in: folder, local) }
         try addAdministrator(options)
         if let web { addWebServer(web) }
         var system = MachineFacts()
         system.probeUnits(timers, hasNginx: web?.nginx.isDefault == true, lastRuns: lastRuns, at: Timestamp.now.seconds)
-        findings += MachineRules.findings(system, at: now)
-        // A failure that was seen just now explains the last run's, and has a better remedy.
-        if findings.hasFailure {
-            findings.removeAll { $0.kind == .runFailedRecently }
-        } else {
-            findings += ownReports
-        }
-        findings = Finding.merged(findings)
+        views.direct += MachineRules.findings(system, at: now)
+        findings = views.findings
     }
+
+    private static var uncheckedSites: Finding { .pending(.serving, "this machine's sites could not be checked") }
 
     private mutating func findWebServer(_ path: String?, _ options: ConnectionOptions) throws {
         // Other users can read neither the credential nor NGINX's files.
@@ -67,12 +62,12 @@ package struct MachineHealth {
         do {
             guard let nginx = try named ?? LocalNginx.ifReadable() else { return }
             do { web = try WebServerHealth(nginx, timers, options) } catch {
-                findings.append(Finding(.checkFailed, error))
+                views.direct += [Finding(.checkFailed, error), Self.uncheckedSites]
             }
         } catch {
-            findings.append(Finding(.startFails, error))
+            views.direct += [Finding(.startFails, error), Self.uncheckedSites]
         }
-        if web != nil || findings.hasFailure { roles.append(.webServer) }
+        if web != nil || views.direct.hasFailure { roles.append(.webServer) }
     }
 
     private mutating func addWebServer(_ web: WebServerHealth) {
@@ -81,18 +76,19 @@ package struct MachineHealth {
         let record = RunRecord(path: RunRecord.path(of: web.nginx))
         facts.add(record)
         lastRuns[SyncTimer.name] = web.nginx.isDefault ? record.time : .max
-        var kms = web.kmsFindings()
-        // An administrator's view has all keys.
-        if roles.contains(.administrator) { kms.removeAll { $0.level != .failure } }
-        findings = web.siteFindings(besides: renewedKeys) + MachineRules.findings(facts, at: now) + kms + findings
+        views.partialKMS += web.kmsFindings()
+        views.direct.insert(
+            contentsOf: web.siteFindings(besides: renewedKeys) + MachineRules.findings(facts, at: now), at: 0)
     }
 
     private mutating func addRenewer(in folder: RenewerFolder, _ options: ConnectionOptions) {
         lastRuns[RenewerTimer.name] = RunRecord(path: RunRecord.path(of: folder)).time
+        var endpoint: String?
         do {
             let renewer = try Renewer(folder, options)
+            endpoint = renewer.slot?.endpoints.first
             let check = try RenewerCheck(renewer, timers)
-            findings += MachineRules.findings(check.facts, at: now)
+            views.direct += MachineRules.findings(check.facts, at: now)
             let kms = try renewer.session.get()
             var table = try table(ofGroup: renewer.settings.groupID, kms)
             // Not every KMS keeps reports.
@@ -102,9 +98,12 @@ package struct MachineHealth {
             }
             add(table, runCommand: RenewerTimer.command(state: Path.parent(of: folder.path)))
             rotatedKeys.formUnion(check.keys)
-            findings += try thefts(in: table, kms) + kms.backupFindings()
+            views.direct += try thefts(in: table, kms)
+            views.partialKMS += try kms.backupFindings()
         } catch {
-            findings.append(Finding(.renewalBlocked, error))
+            var facts = MachineFacts()
+            facts.failedRenewers = [(endpoint, CommandFailure(error))]
+            views.direct += MachineRules.findings(facts, at: now)
         }
     }
 
@@ -117,20 +116,21 @@ package struct MachineHealth {
             guard isAdministrator || roles.isEmpty else { return }
             let (table, backup) = try target.connect(options).closing { kms in
                 let table = try self.table(ofGroup: nil, kms)
-                findings += try thefts(in: table, kms)
+                views.direct += try thefts(in: table, kms)
                 return (table, try kms.backupFindings())
             }
             add(table, runCommand: nil)
-            findings.removeAll { $0.question == .backup && $0.level != .failure }
+            views.wholeKMS = backup
             var facts = MachineFacts()
             facts.probeTLS(at: target.endpoint.text, of: target.slot)
-            findings += backup + MachineRules.findings(facts, at: now)
+            views.direct += MachineRules.findings(facts, at: now)
             roles.append(.administrator)
         } catch var failure as CommandFailure {
             guard roles.isEmpty else {
                 // An expired login must not fail a web server's timer. The roles show that it was not used.
                 guard isAdministrator, failure.code != .unauthenticated else { return }
-                return findings.append(.unknown(.serving, "the administrator's view is missing: \(failure.message)"))
+                return views.direct.append(
+                    .pending(.serving, "the administrator's view is missing: \(failure.message)"))
             }
             if failure.code != .unreachable {
                 failure.remedy = "Run `kmsctl login`, or run this command as root on a web server or a renewer."
@@ -141,7 +141,7 @@ package struct MachineHealth {
 
     private mutating func table(ofGroup id: String?, _ kms: any KeyManager) throws -> FleetTable {
         if let table = try kms.fleet(ofGroup: id) { return table }
-        findings.append(
+        views.direct.append(
             .unknown(
                 .serving, try kms.causeOfMissingReports() ?? "this KMS has no reports of web servers",
                 remedy: "Run `kmsctl status` on each web server, and set up its alarm there."))
@@ -167,8 +167,11 @@ package struct MachineHealth {
             return renewedKeys.contains(site.key) || !ownKeys.contains(site.key)
         }
         for finding in FleetRules.findings(of: sites, at: now) {
-            let isFromRenewer = finding.kind == .renewalFailed || finding.kind == .renewerSilent
-            add(finding, runCommand: isFromRenewer ? runCommand : nil)
+            if let runCommand, finding.kind == .renewalFailed || finding.kind == .renewerSilent {
+                views.reportedSites += Self.ownFailures([finding], runCommand: runCommand)
+            } else {
+                views.direct.append(finding)
+            }
         }
         // Another NGINX on this machine can be the one that reports.
         let seesOwnServer = web == nil ? roles.contains(.webServer) : !ownKeys.isEmpty
@@ -177,17 +180,21 @@ package struct MachineHealth {
         where seenServers.insert([machine.app_id, machine.host, machine.role.rawValue]).inserted {
             let isThisServer = seesOwnServer && machine.role == .server && machine.host == ownHost
             guard !isThisServer || machine.is_silent || machine.alert == .stale else { continue }
-            for finding in FleetRules.findings(of: machine, at: now) {
-                add(finding, runCommand: machine.role == .renewer ? runCommand : nil)
+            let found = FleetRules.findings(of: machine, at: now)
+            if let runCommand, machine.role == .renewer {
+                views.reportedRenewers += Self.ownFailures(found, runCommand: runCommand)
+            } else {
+                views.direct += found
             }
         }
     }
 
-    private mutating func add(_ finding: Finding, runCommand: String?) {
-        guard let runCommand else { return findings.append(finding) }
-        guard finding.level == .failure else { return }
-        var own = finding
-        own.remedy = "Run `\(runCommand)`, and check the timer or cron job that should start it."
-        ownReports.append(own)
+    /// A report's usual remedy would send the operator to this very command.
+    private static func ownFailures(_ findings: [Finding], runCommand: String) -> [Finding] {
+        findings.filter { $0.level == .failure }.map { finding in
+            var own = finding
+            own.remedy = "Run `\(runCommand)`, and check the timer or cron job that should start it."
+            return own
+        }
     }
 }

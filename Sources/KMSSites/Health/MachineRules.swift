@@ -12,25 +12,17 @@ package struct MachineRules {
     private let facts: MachineFacts
     private let now: Int64
 
-    /// A CA's maintenance can take some hours.
-    static var caGrace: Int64 { 6 * 3_600 }
-    /// An election, a reboot or an upgrade is over within three runs of a timer.
-    private static var outageGrace: Int64 { 3 * FleetClock.reportInterval }
-
     package static func findings(_ facts: MachineFacts, at now: Int64) -> [Finding] {
         let rules = MachineRules(facts: facts, now: now)
         let parts: [[Finding]] = [
-            rules.system, rules.start, rules.nginxSetup, rules.certificateUses, rules.connection,
+            rules.system, rules.start, rules.nginxSetup, rules.runningNginx, rules.certificateUses, rules.connection,
             facts.endDates.compactMap(rules.judge), facts.secondKMSs.flatMap(rules.failover), rules.renewal,
             facts.rotations.flatMap(RotationRules.findings), facts.failedRuns.map(rules.judge),
         ]
         return Array(parts.joined())
     }
 
-    private func hasLasted(outageOf url: String, seconds: Int64) -> Bool {
-        guard let start = facts.outageStarts[url] else { return false }
-        return start < now - seconds
-    }
+    private func hasLasted(outageOf url: String) -> Bool { Grace.isOver(since: facts.outageStarts[url], at: now) }
 
     private func date(_ seconds: Int64) -> String { Timestamp(seconds: seconds).rfc3339 }
 
@@ -61,8 +53,12 @@ package struct MachineRules {
                     remedy: "Restart NGINX. A reload rereads credential files, but not the settings."))
         }
         if let file = facts.changedCredentialFile {
-            let detail = "\(file) or its mode has changed, and NGINX keeps the earlier credential until that expires"
-            found.append(Finding(.credentialNotLoaded, detail, remedy: "Run `systemctl reload nginx`."))
+            let detail = "\(file) has changed, and NGINX keeps the earlier credential until that expires"
+            found.append(Finding(.credentialNotLoaded, detail, remedy: Self.reloadRemedy))
+        }
+        if let file = facts.touchedCredentialFile {
+            let detail = "\(file) was moved, or got another owner or mode. NGINX reads the file at its next reload"
+            found.append(Finding(.credentialTouched, detail, remedy: Self.reloadRemedy))
         }
         for (path, worker) in facts.unreadableTokenFiles {
             found.append(
@@ -72,6 +68,47 @@ package struct MachineRules {
                     remedy: "Let the workers' group read the file and its directory (in Kubernetes: fsGroup)."))
         }
         return found
+    }
+
+    private static var reloadRemedy: String { "Run `systemctl reload nginx`." }
+
+    /// Where the running NGINX differs from what its configuration promises.
+    private var runningNginx: [Finding] {
+        var found = facts.takenAddresses.map { address in
+            Finding(
+                .startFails, of: address,
+                "NGINX would neither reload nor start, because another program has this address",
+                remedy: "Stop that program, or change the `listen` line. `ss -ltnp` names the program.")
+        }
+        if let file = facts.unloadedFile {
+            found.append(
+                Finding(
+                    .reloadPending, "NGINX has not loaded the current \(file)",
+                    remedy: Self.reloadRemedy + " If this warning stays, see NGINX's error log."))
+        }
+        found += facts.unloadedCertificates.map(judge)
+        return found + facts.addressFaults.map(judge)
+    }
+
+    private func judge(_ old: MachineFacts.UnloadedCertificate) -> Finding {
+        let end = old.served.upperBound
+        var kind = FindingKind.reloadPending
+        if Expiry.overdue.isPassed(by: old.served, at: now) { kind = .overdue }
+        if end < now { kind = .expired }
+        let detail = "NGINX has not loaded the new certificate, and the served one is valid until \(date(end))"
+        return Finding(kind, of: old.site, detail, remedy: Self.reloadRemedy)
+    }
+
+    private func judge(_ fault: MachineFacts.AddressFault) -> Finding {
+        switch fault.kind {
+        case .ownListener(let cause):
+            Finding(.notServed, of: fault.site, cause, remedy: "Reload NGINX, and see its error log.")
+        case .otherBlock(let address):
+            Finding(
+                .otherAddress, of: fault.site, "clients of \(address) get another site's certificate",
+                remedy:
+                    "Add `listen \(address.trimmingPrefix("*:")) ssl;` to the site's server block, and reload NGINX.")
+        }
     }
 
     /// What a renewal can break while `nginx -t` still passes.
@@ -98,7 +135,7 @@ package struct MachineRules {
     // MARK: The KMS
 
     private var connection: [Finding] {
-        var found = facts.failedLogins.map { Finding(.kmsUnavailable, $0) }
+        var found = facts.failedLogins.map { Finding(.kmsUnavailable, of: $0.subject, $0.cause) }
         found += facts.loginLimits.map { Finding(.loginLimited, $0) }
         found += facts.outdatedCAs.map { endpoint, expiry in
             Finding(
@@ -115,7 +152,9 @@ package struct MachineRules {
         let laterExpiry = end.neededUntil.flatMap { $0 > end.end ? $0 : nil }
         if let laterExpiry { detail += ", before its certificate (\(date(laterExpiry)))" }
         if Expiry.overdue.isPassed(from: end.start, to: end.end, at: now) {
-            return Finding(kind, of: subject, detail, remedy: remedy)
+            var finding = Finding(kind, of: subject, detail, remedy: remedy)
+            finding.parts = [noun]
+            return finding
         }
         guard laterExpiry != nil else { return nil }
         return Finding(.endsBeforeCertificate, of: subject, detail, remedy: remedy)
@@ -158,7 +197,7 @@ package struct MachineRules {
                 return .unknown(.failover, "not every key was seen in the fallback", remedy: "Run `kmsctl doctor`.")
             case .failed(let cause):
                 let isShortOutage =
-                    cause.code == .unreachable && !hasLasted(outageOf: endpoint, seconds: Self.outageGrace)
+                    cause.code == .unreachable && !hasLasted(outageOf: endpoint)
                 if kind == .node, hasSpareNode, isShortOutage { return Finding(.nodeDown, of: endpoint, cause) }
                 return Finding(.cannotFailOver, of: endpoint, cause)
             }
@@ -169,18 +208,27 @@ package struct MachineRules {
 
     private var renewal: [Finding] {
         var found = facts.renewalObstacles.map { Finding(.renewalBlocked, of: $0.subject, $0.cause) }
+        for (endpoint, cause) in facts.failedRenewers {
+            // The web servers depend on the same KMS, but have credentials of their own.
+            let isOutage = cause.code == .unreachable
+            found.append(isOutage ? Finding(.kmsUnavailable, of: endpoint, cause) : Finding(.renewalBlocked, cause))
+            found.append(.pending(.renewal, "the renewer's sites and servers could not be checked"))
+        }
         found += facts.renewalAdvice.map { Finding(.renewalAdvice, of: $0.subject, $0.cause) }
         found += facts.caOutages.map { outage in
-            guard outage.isTemporary, !hasLasted(outageOf: outage.url, seconds: Self.caGrace) else {
-                return Finding(.renewalBlocked, outage.cause)
+            var finding = Finding(.renewalBlocked, outage.cause)
+            if outage.isTemporary, !hasLasted(outageOf: outage.url) {
+                finding = Finding(
+                    .shortOutage, outage.cause.message, remedy: "Wait. After six hours, this becomes a failure.")
             }
-            return Finding(.shortOutage, outage.cause.message, remedy: "Wait. After six hours, this becomes a failure.")
+            finding.parts = [outage.url]
+            return finding
         }
         return found
     }
 
     private func judge(_ run: FailedRun) -> Finding {
-        let isExcused = run.mayBeOver && run.since >= now - Self.outageGrace
+        let isExcused = run.mayBeOver && !Grace.isOver(since: run.since, at: now)
         var kind: FindingKind = isExcused ? .runFailedRecently : .runFailed
         if run.isBackup { kind = .backupFailed }
         return Finding(

@@ -299,7 +299,9 @@ struct SiteRules {
         var missing: [AlternativeName] = []
         for block in seen.serverNames {
             // A name without a domain, such as `localhost`, can have any certificate.
-            let domains = block.filter { $0.text.contains(".") }
+            var domains = block.filter { $0.text.contains(".") }
+            // No public CA certifies a private name.
+            if !covered.contains(where: \.isPrivate) { domains.removeAll(where: \.isPrivate) }
             let uncovered = domains.notCovered(by: covered)
             if let name = uncovered.first, uncovered == domains {
                 let cause = "\(site.certificateFile) is not a certificate for \(name.text)"
@@ -315,11 +317,12 @@ struct SiteRules {
     /// Wildcards, addresses and private names are often there only for plain HTTP, or for a health check.
     private func isPublicHost(_ name: AlternativeName) -> Bool {
         guard site.hosts.contains(name.text), AlternativeName(address: name.text) == nil else { return false }
-        return ![".local", ".localdomain", ".localhost", ".internal"].contains(where: name.text.hasSuffix)
+        return !name.isPrivate
     }
 
     private func additionRemedy(_ missing: [AlternativeName], to covered: [AlternativeName]) -> String {
-        let otherwise = " If the name is not this site's, correct ssl_certificate or server_name in that server block."
+        let otherwise =
+            " If the name is not this site's, or was dropped, remove it from server_name, or correct ssl_certificate."
         switch site.renewedBy {
         case .renewer(.some):
             let names = (covered.prefix(1) + missing).map(\.text.shellWord).joined(separator: " ")
@@ -356,7 +359,7 @@ struct SiteRules {
     }
 
     private func caOutage() -> Difference? {
-        guard let since = seen.attempts.caOutageStart, since < seen.now - MachineRules.caGrace else { return nil }
+        guard let since = seen.attempts.caOutageStart, Grace.isOver(since: since, at: seen.now) else { return nil }
         let cause = "the CA has been unreachable since \(Timestamp(seconds: since).rfc3339)"
         return finding(.caUnreachable, .unreachable, cause, "`kmsctl doctor` shows the cause.")
     }
@@ -388,6 +391,16 @@ struct SiteRules {
                 lackOfSchedule, .input, "\(name ?? "another server") renews it only for itself",
                 "See \"Hand over to a renewer\" in self-renewal.md. If this is that server, run \(renewalAdoption)")
         }
+    }
+}
+
+extension AlternativeName {
+    /// Whether its domain is reserved for private networks, or so common there that it is not delegated.
+    fileprivate var isPrivate: Bool {
+        let domains = [
+            ".local", ".localdomain", ".localhost", ".internal", ".home.arpa", ".lan", ".home", ".corp", ".intranet",
+        ]
+        return domains.contains(where: text.hasSuffix)
     }
 }
 

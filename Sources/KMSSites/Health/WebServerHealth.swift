@@ -5,6 +5,7 @@ import KMSChains
 import KMSClient
 import KMSFleet
 import KMSNginx
+import OpenSSLCrypto
 
 /// Runs the probes for this machine's NGINX, with the module's credential. Status and sync's report share them.
 package struct WebServerHealth {
@@ -58,7 +59,11 @@ package struct WebServerHealth {
         facts.probeCertificateUses(observer.inventory, in: context)
         facts.probeCredentialFile(observer.inventory)
         facts.addIssuerDates(of: statuses, in: context)
-        if isThorough { facts.probeLoaders(observer.inventory) }
+        facts.probeReload(of: statuses, observer.inventory)
+        if isThorough {
+            facts.probeLoaders(observer.inventory)
+            if observer.isRunning { facts.probeAddresses(of: statuses, observer.inventory) }
+        }
         if let failure = observer.formerKeys.failure { facts.failedProbes.append(failure) }
         for (slot, sites) in slots { facts.probe(slot, serving: sites, nginx.configuration, isThorough: isThorough) }
         let renewed = statuses.filter { $0.site.timer != nil && !$0.hasOwnFailure }
@@ -103,15 +108,15 @@ package struct WebServerHealth {
     package func siteFindings(besides renewed: Set<String>) -> [Finding] {
         var found: [Finding] = []
         var proofs: [OrderProof] = []
-        for status in distinctSites {
+        for status in distinctSites where !status.isCatchAll {
             let site = status.site
             let own = status.findings
             let failed = own.filter { $0.level == .failure }.map(\.question)
             found += own
-            if !failed.contains(.serving) { found.append(serving(status)) }
+            if !failed.contains(.serving), status.state != .unused { found.append(serving(status)) }
             guard !failed.contains(.renewal), !renewed.contains(site.key ?? "") else { continue }
             if status.hasOwnFailure {
-                found.append(.unknown(.renewal, of: site.title, "another failure comes first"))
+                found.append(.pending(.renewal, of: site.title, "another failure comes first"))
             } else if case .renewer(let renewer?) = site.renewedBy {
                 found.append(
                     .unknown(.renewal, of: site.title, "not overdue, but only \(renewer.host) can test the renewal"))
@@ -125,7 +130,34 @@ package struct WebServerHealth {
         return found + OrderProof.findings(proofs)
     }
 
+    /// The sites' answers that no handshake could make ok.
+    var doubts: [Finding] {
+        // Sites with the same issuers share a verification, which is slow.
+        var trust: [[[UInt8]]: Bool] = [:]
+        func isTrusted(_ chain: CertificateChain) -> Bool {
+            let issuers = chain.issuers.isEmpty ? chain.der : chain.issuers.map(\.der)
+            let result = trust[issuers] ?? observer.host.rules.trusts(chain)
+            trust[issuers] = result
+            return result
+        }
+        let sites = distinctSites.filter { $0.severity != .failure && !$0.isCatchAll }
+        let warnings = sites.flatMap(\.findings).filter { $0.level == .warning && $0.question != .renewal }
+        return warnings + sites.compactMap { doubt(about: $0, isTrusted: isTrusted) }
+    }
+
     private func serving(_ status: SiteStatus) -> Finding {
+        let isTrusted = { (chain: CertificateChain) in
+            !status.observation.hasSigned || observer.host.rules.trusts(chain)
+        }
+        if let doubt = doubt(about: status, isTrusted: isTrusted) { return doubt }
+        guard status.observation.hasSigned else {
+            return .unknown(
+                .serving, of: status.site.title, "no handshake was made", remedy: "Run `kmsctl nginx check`.")
+        }
+        return .ok(.serving, of: status.site.title, "the KMS signed a handshake with a trusted chain")
+    }
+
+    private func doubt(about status: SiteStatus, isTrusted: (CertificateChain) -> Bool) -> Finding? {
         let site = status.site
         guard site.usesKMS else {
             return .unknown(
@@ -137,15 +169,10 @@ package struct WebServerHealth {
                 .serving, of: site.title, "no local handshake can select its server block",
                 remedy: "Give the block a server_name of its own, and a listen address of this machine.")
         }
-        guard status.observation.hasSigned, let chain = status.observation.installed else {
-            return .unknown(.serving, of: site.title, "no handshake was made", remedy: "Run `kmsctl nginx check`.")
-        }
-        guard observer.host.rules.trusts(chain) else {
-            return .unknown(
-                .serving, of: site.title, "the KMS signs, but this machine does not trust the chain",
-                remedy: "Unless the CA is private, install its full chain, and not one from a staging CA.")
-        }
-        return .ok(.serving, of: site.title, "the KMS signed a handshake with a trusted chain")
+        guard let chain = status.observation.installed, !isTrusted(chain) else { return nil }
+        return .unknown(
+            .serving, of: site.title, "the KMS signs, but this machine does not trust the chain",
+            remedy: "Unless the CA is private, install its full chain, and not one from a staging CA.")
     }
 }
 

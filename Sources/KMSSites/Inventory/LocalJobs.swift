@@ -11,11 +11,13 @@ import OpenSSLCrypto
 package struct LocalJobs {
     private let host: SiteHost
     private let challenge: HTTPChallenge
+    private let challengeTest: ChallengeTest
     private let siteVariables: SiteVariables = SiteVariables()
 
     package init(_ host: SiteHost) {
         self.host = host
         challenge = HTTPChallenge(host.nginx)
+        challengeTest = ChallengeTest(host.nginx, challenge)
     }
 
     package func job(for site: Site, connect: @escaping Connect) throws -> RenewalJob {
@@ -68,9 +70,10 @@ package struct LocalJobs {
 
     /// Why NGINX would not answer the CA's challenge for one of these hosts.
     func challengeGap(of site: Site, hosts: [String]) -> CommandFailure? {
-        guard let port = site.renewal?.httpPort,
-            !challenge.servers(for: hosts, port: port).allSatisfy(challenge.isIncluded)
-        else { return nil }
+        guard let port = site.renewal?.httpPort else { return nil }
+        if challenge.servers(for: hosts, port: port).allSatisfy(challenge.isIncluded) {
+            return challengeTest.gap(forOwn: hosts, port: port)
+        }
         return CommandFailure(
             .issuance, "a server block on port \(port) lacks `\(challenge.directive)`",
             remedy: "Run `kmsctl nginx sync`, which adds it. If a template writes that file, add the line there too.")

@@ -128,8 +128,8 @@ package struct SiteWait {
                 return
                     "for `kmsctl nginx adopt` on \(Output.firstFew(servers)), to answer the CA's challenges; at most \(Output.duration(seconds: seconds))"
             }
-            return
-                "for \(Output.firstFew(servers)) to answer the CA's challenges; \(Self.syncTime)"
+            let obstacle = group.problem(ofAny: servers).map { "\($0). Fix that, and run `kmsctl nginx sync` there" }
+            return "for \(Output.firstFew(servers)) to answer the CA's challenges; \(obstacle ?? Self.syncTime)"
         }
     }
 

@@ -45,6 +45,15 @@ struct GroupServers {
         return "\(name) (\(host))"
     }
 
+    /// What one of these servers has reported as its last sync's failure.
+    func problem(ofAny titles: [String]) -> String? {
+        for server in live {
+            let title = title(of: server.name, host: server.host)
+            if titles.contains(title), let problem = server.problem { return "\(title) reports: \(problem)" }
+        }
+        return nil
+    }
+
     /// The servers that an order for these names waits for.
     func unready(for names: [String], after chain: CertificateChain?, thumbprint: String) -> [String] {
         awaitsFirstAdoption ? unknown : unsynced(for: names, after: chain, thumbprint: thumbprint)
@@ -68,7 +77,9 @@ struct GroupServers {
             ("Not synced", (unsynced(for: names, after: chain, thumbprint: thumbprint) + outdated).unique),
             ("No recent report", servers.filter { $0.is_silent && $0.last_report != nil }.map(\.name).unique),
         ]
-        return "The names must lead to this group's web servers, and every server behind the load balancer must answer:"
+        return
+            "Check that each name's DNS records lead to this group's web servers, and that no firewall blocks the CA."
+            + " Every server behind the load balancer must answer:"
             + " run `kmsctl nginx adopt` on one that is not adopted, and `kmsctl nginx sync` on the others."
             + " A server does not answer for a name that it still serves with another certificate."
             + groups.filter { !$0.servers.isEmpty }.map { " \($0.cause): \(Output.firstFew($0.servers))." }.joined()

@@ -88,6 +88,8 @@ package struct Observation {
 
     // The running NGINX.
     package var served: Served = .unknown("no handshake was made")
+    /// Whether NGINX has not run since the server's adoption.
+    package var awaitsFirstStart: Bool = false
     /// The target of the handshake, if there was one.
     package var probe: TLSProbe?
     /// Whether its `server` blocks lack the name or the local address that a handshake needs.

@@ -29,7 +29,7 @@ extension Observer {
                 seen.disabledChain = name
             }
             try readKeys(of: site, key, newest: newest, in: slot, into: &seen)
-            try readRenewer(of: &site, group: newest?.groupID, in: slot, into: &seen)
+            try readRenewer(of: &site, group: newest?.groupID, depth, in: slot, into: &seen)
             if depth == .full { try compareReference(of: site, seen.installedKeyName ?? key, in: slot, into: &seen) }
         } catch {
             slot.notice(CommandFailure(error))
@@ -63,7 +63,9 @@ extension Observer {
         return site
     }
 
-    private func readRenewer(of site: inout Site, group: String?, in slot: SlotView, into seen: inout Observation)
+    private func readRenewer(
+        of site: inout Site, group: String?, _ depth: Depth, in slot: SlotView, into seen: inout Observation
+    )
         throws
     {
         guard let chain = seen.storedChain, var record = seen.record else { return }
@@ -80,6 +82,8 @@ extension Observer {
         site.renewedBy = RenewedBy(local: site.renewedBy, record: record, renewer: renewer)
         guard let renewer, record.usesHTTPChallenge else { return }
         seen.challengeGap = challenge.gap(for: chain.siteNames, of: renewer)
+        guard seen.challengeGap == nil, depth == .full else { return }
+        seen.challengeGap = challengeTest.gap(for: chain.siteNames, of: renewer)
     }
 
     private func publishedChain(of site: Site) -> Observation.Stored {

@@ -19,6 +19,7 @@ package final class Observer {
     let host: SiteHost
     package private(set) var inventory: Inventory
     private(set) lazy var challenge: HTTPChallenge = HTTPChallenge(inventory.nginx)
+    private(set) lazy var challengeTest: ChallengeTest = ChallengeTest(inventory.nginx, challenge)
     var record: SyncState
     var formerKeys: FormerKeys
     /// Without them, the schedule is not checked.
@@ -57,6 +58,7 @@ package final class Observer {
         seen.nginxOption = nginxOption
         if hasCredentialFile { seen.credentialFile = ModuleSettings.keyFile }
         seen.hasSiteList = hasSiteList
+        seen.awaitsFirstStart = record.awaitsFirstStart == true
         guard site.hasCertificateFile else { return SiteStatus(site, seen) }
         readFiles(of: site, into: &seen)
         if site.isManaged {
@@ -110,7 +112,11 @@ package final class Observer {
     func refresh() throws {
         inventory = try Inventory(host.nginx.reread())
         challenge = HTTPChallenge(inventory.nginx)
+        forgetChallengeTests()
     }
+
+    /// Call it after a change to the names that NGINX answers.
+    func forgetChallengeTests() { challengeTest = ChallengeTest(inventory.nginx, challenge) }
 
     func slot(of site: Site) -> SlotView? { slot(labeled: site.slot) }
 
@@ -209,6 +215,9 @@ package final class Observer {
         guard site.usesKMS, case .ownFiles = seen.use else { return }
         let blocks = inventory.uses.sites(using: site.certificateFile)
         seen.serverNames = blocks.filter(\.acceptsTLS).map(\.names)
+        if let installed = seen.installed, blocks.contains(where: \.acceptsTLS) {
+            seen.isUnselectable = blocks.allSatisfy { $0.probe(for: installed) == nil }
+        }
         guard depth == .full, let chain = try? chain(in: site.certificateFile) else {
             if !isRunning { seen.served = .stopped }
             if isRunning, inventory.uses.awaitsReload(site.certificateFile) { seen.served = .notLoaded }
@@ -217,7 +226,6 @@ package final class Observer {
         let check = ServedCheck(
             file: site.certificateFile, chain: chain, server: host.nginx.server, uses: inventory.uses, maxProbes: 1)
         seen.probe = check.probes.first
-        seen.isUnselectable = check.probes.isEmpty && blocks.contains(where: \.acceptsTLS)
         seen.served = check.now()
         guard !blocks.isEmpty, !chain.isPlaceholder else { return }
         seen.flaw = Replacement(of: nil, by: chain, rules: host.rules).flaw

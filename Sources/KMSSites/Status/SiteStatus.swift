@@ -17,14 +17,17 @@ package struct SiteStatus {
     package var problem: CommandFailure? { differences.first?.problem }
     package var severity: Finding.Level { differences.first?.kind.severity ?? .ok }
 
+    /// A block without a host name needs some certificate, but has no clients that would verify it.
+    let isCatchAll: Bool
+
     /// This is a pure function of its arguments.
     package init(_ site: Site, _ observation: Observation) {
         self.site = site
         self.observation = observation
         steps = observation.steps(for: site)
-        differences = SiteRules(site: site, seen: observation, steps: steps).all.sorted {
-            $0.kind.isWorse(than: $1.kind)
-        }
+        isCatchAll = !site.usesKMS && site.hosts.isEmpty && observation.installed?.isSelfSigned == true
+        let found = isCatchAll ? [] : SiteRules(site: site, seen: observation, steps: steps).all
+        differences = found.sorted { $0.kind.isWorse(than: $1.kind) }
         state = differences.first?.kind ?? Self.healthyState(of: site)
         if let attempt = observation.attempts.failure, steps.contains(attempt.step) { add(attempt) }
     }
@@ -51,8 +54,12 @@ package struct SiteStatus {
 
     /// The worst difference for each question that has one.
     package var findings: [Finding] {
-        var answered: Set<Finding.Question> = []
+        // No client gets a site that no block uses.
+        var answered: Set<Finding.Question> = state == .unused ? [.serving] : []
         return differences.filter { answered.insert($0.kind.row.question).inserted }
-            .map { Finding($0.kind, of: site.title, $0.problem) }
+            .map { kind, problem in
+                let isNewServer = kind == .nginxStopped && observation.awaitsFirstStart
+                return Finding(isNewServer ? .notStarted : kind, of: site.title, problem)
+            }
     }
 }

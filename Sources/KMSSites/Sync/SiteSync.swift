@@ -20,6 +20,7 @@ package final class SiteSync {
         /// Whether it also follows the group's renewer, and sends its report. That needs all slots.
         package var coversGroup: Bool = true
         package var metricsFile: String?
+        var isAdoption: Bool = false
 
         package init() {}
 
@@ -62,6 +63,9 @@ package final class SiteSync {
     /// A failure that concerns no single site.
     package private(set) var failure: CommandFailure?
 
+    /// The files of NGINX's configuration that the run has changed, so that NGINX answers challenges.
+    package private(set) var configuredFiles: [String] = []
+
     private let observer: Observer
     private let options: Options
     private var outcomes: [Outcome] = []
@@ -91,8 +95,18 @@ package final class SiteSync {
         }
     }
 
+    /// The `configuredFiles` that `run` would have.
+    package func plannedFiles() throws -> [String] {
+        options.coversGroup ? try ChallengeUpdate(observer).plannedFiles() : []
+    }
+
     package func run(_ sites: [Site]) throws -> [Outcome] {
-        try ChallengeUpdate(observer).writeMissingSnippet()
+        if observer.isRunning {
+            observer.record.awaitsFirstStart = nil
+        } else if options.isAdoption {
+            observer.record.awaitsFirstStart = true
+        }
+        configuredFiles = try ChallengeUpdate(observer).writeMissingSnippet()
         try observe(sites)
         try writeSurvivors()
         for index in outcomes.indices where outcomes[index].depth == .full {
@@ -327,11 +341,17 @@ package final class SiteSync {
 
     private func updateChallenges() -> [String: ServerReport.Challenges] {
         do {
-            let challenges = try ChallengeUpdate(observer).run()
+            let update = try ChallengeUpdate(observer).run()
+            configuredFiles = (configuredFiles + update.changedFiles).unique
             for index in outcomes.indices where outcomes[index].status.observation.challengeGap != nil {
                 outcomes[index].status = observer.status(of: outcomes[index].site, outcomes[index].depth)
             }
-            return challenges
+            // No served site has this state, and a site's first order would wait in vain.
+            if let gap = update.gap, !outcomes.contains(where: { $0.status.state == .challengeUnanswered }) {
+                // An adoption has done its work, even if the server's configuration is still to come.
+                if options.isAdoption { Output.note("warning: \(gap.sentence)") } else { failure = gap }
+            }
+            return update.challenges
         } catch {
             let cause = CommandFailure(error)
             failure = CommandFailure(

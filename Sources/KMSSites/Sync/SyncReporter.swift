@@ -49,6 +49,7 @@ struct SyncReporter {
             \.observation.installed?.publicKeyDigest)
         let unmanaged = (otherSites + upstreamKeys()).map { $0 ?? ServerReport.unidentifiedKey }.unique
 
+        let doubts = health.doubts
         var sent = SentReports(of: nginx)
         for slot in slots {
             let own = all.filter { $0.site.isManaged && $0.site.key != nil && observer.slot(of: $0.site) === slot }
@@ -57,6 +58,7 @@ struct SyncReporter {
             var report = report(own.map(row), renewers: renewers ?? [:])
             if slot.access != nil { report.second_kms = secondKMSs(of: slot, facts, machine) }
             if !unmanaged.isEmpty { report.unmanaged_keys = Array(unmanaged.prefix(ServerReport.maxUnmanagedKeys)) }
+            report.setDoubts(doubts)
             report.setFindings(findings)
             sent.send(report, toSlot: slot.label, slot.kms)
         }

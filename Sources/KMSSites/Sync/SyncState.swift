@@ -42,6 +42,8 @@ struct SyncState: Codable {
     var startTest: StartTest.Pass?
     /// The result of the last start test.
     var starts: Bool?
+    /// True from an adoption that has found NGINX stopped, until a sync sees NGINX running.
+    var awaitsFirstStart: Bool?
 
     private static func path(_ nginx: LocalNginx) -> String { nginx.configuration.pidFile + ".kms-sync" }
 

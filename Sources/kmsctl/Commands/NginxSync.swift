@@ -66,9 +66,11 @@ struct NginxSync: ParsableCommand {
             let chosen = try sites.inSlot(of: options, observer.inventory.syncedSites(named: sites.names))
             let sync = SiteSync(observer, options: settings)
             if dryRun {
-                try SyncReport.show(plan: sync.plan(chosen), asJSON: options.json)
+                try SyncReport.show(plan: sync.plan(chosen), files: sync.plannedFiles(), asJSON: options.json)
             } else {
-                try SyncReport.show(reporting(.runFailed) { try sync.run(chosen) }, asJSON: options.json)
+                let outcomes = try reporting(.runFailed) { try sync.run(chosen) }
+                if options.json { try SyncReport.show(configured: sync.configuredFiles) }
+                try SyncReport.show(outcomes, asJSON: options.json)
                 if let failure = sync.failure { throw failure }
             }
         }

@@ -56,13 +56,14 @@ struct StatusCommand: ParsableCommand {
     }
 
     private struct Report: Encodable {
+        let summary: String
         let roles: [MachineHealth.Role]
         let answers: [Answer]
         let needs_attention: Bool
 
         var text: String {
             let heading = "This machine: " + roles.map(\.rawValue).joined(separator: ", ")
-            return ([heading] + answers.flatMap(\.lines)).map { Output.printable($0) }.joined(separator: "\n")
+            return ([summary, heading] + answers.flatMap(\.lines)).map { Output.printable($0) }.joined(separator: "\n")
         }
     }
 
@@ -75,7 +76,8 @@ struct StatusCommand: ParsableCommand {
         let health = try examine()
         let answers = Finding.Question.allCases.map { Answer(to: $0, from: health.findings) }
         let report = Report(
-            roles: health.roles, answers: answers, needs_attention: answers.contains { $0.level == .failure })
+            summary: health.findings.headline, roles: health.roles, answers: answers,
+            needs_attention: answers.contains { $0.level == .failure })
         if !quiet || report.needs_attention { try Output.show(report, asJSON: options.json) { report.text } }
         if alarm { try Alarm.send(health.findings, text: report.text) }
         if report.needs_attention { throw ExitCode(CommandFailure.Code.data.exit.command.status) }
@@ -85,8 +87,11 @@ struct StatusCommand: ParsableCommand {
         do {
             return try MachineHealth(nginxConfiguration: nginx.nginxConf, state: directory.state, options)
         } catch {
-            let text = "`kmsctl status` could not check anything. " + Output.printable(CommandFailure(error).sentence)
-            if alarm { try Alarm.send([Finding(.checkFailed, error)], text: text) }
+            let failure = Finding(.statusFailed, "`kmsctl status` could not check anything.")
+            let lines = [[failure].headline, Output.printable(CommandFailure(error).sentence)]
+            if alarm {
+                try Alarm.send([failure, .pending(.serving, failure.detail)], text: lines.joined(separator: "\n"))
+            }
             throw error
         }
     }

@@ -15,6 +15,17 @@ enum SyncReport {
         let changed: Bool = true
     }
 
+    private struct FileEvent: Encodable {
+        let event: String = "configured"
+        let file: String
+        let changed: Bool = true
+    }
+
+    /// Prints a line of JSON for each file of NGINX's configuration that has changed.
+    static func show(configured files: [String]) throws {
+        for file in files { try Output.line(FileEvent(file: file)) }
+    }
+
     /// Prints what has changed, and fails if a site has failed.
     static func show(_ outcomes: [SiteSync.Outcome], asJSON: Bool) throws {
         for outcome in outcomes where outcome.completed != nil {
@@ -41,7 +52,7 @@ enum SyncReport {
     }
 
     /// Prints the steps, and fails for the sites that no step would repair.
-    static func show(plan: [(status: SiteStatus, steps: [SiteStep])], asJSON: Bool) throws {
+    static func show(plan: [(status: SiteStatus, steps: [SiteStep])], files: [String], asJSON: Bool) throws {
         for (status, steps) in plan {
             for step in steps {
                 if asJSON {
@@ -55,8 +66,16 @@ enum SyncReport {
                 }
             }
         }
+        for file in files {
+            if asJSON {
+                try Output.line(["file": file, "event": "planned", "step": "configure"])
+            } else {
+                Output.print(Output.printable("would change \(file), so that NGINX answers the CA's challenges"))
+            }
+        }
         if !asJSON { Output.print("This was a dry run, so nothing was changed.") }
-        let stuck = plan.filter { $0.steps.isEmpty && $0.status.severity == .failure }
+        var stuck = plan.filter { $0.steps.isEmpty && $0.status.severity == .failure }
+        if !files.isEmpty { stuck.removeAll { $0.status.state == .challengeUnanswered } }
         try SiteProblem.all(in: stuck.map(\.status)).fail(asJSON: asJSON)
     }
 }

@@ -9,6 +9,7 @@ from pages import ROOT
 
 ALARMS = ROOT / "pkcs11-conf/alarms"
 RECORDER = '#!/bin/sh\necho "$*"\ncat\nexit "$STATUS"\n'
+FINDINGS = "Sites are down: büro\rBcc: x\nthe findings"
 
 
 @pytest.fixture
@@ -20,7 +21,7 @@ def alarm(tmp_path):
     def send(name: str, *arguments: str, status: int = 0) -> str:
         env = {"PATH": f"{tmp_path}:{os.defpath}", "STATUS": str(status)}
         result = subprocess.run(
-            [ALARMS / name, *arguments], input="the findings", env=env, capture_output=True, text=True, check=False
+            [ALARMS / name, *arguments], input=FINDINGS, env=env, capture_output=True, text=True, check=False
         )
         assert result.returncode == status, result.stderr
         return result.stdout
@@ -29,9 +30,17 @@ def alarm(tmp_path):
 
 
 def test_mail_is_sent_when_a_failure_begins_or_ends(alarm):
-    for verdict, subject in [("failure", "action needed"), ("recovered", "recovered"), ("test", "test alarm")]:
+    for verdict, subject in [
+        ("failure", "action needed: Sites are down: b??ro?Bcc: x"),
+        ("recovered", "recovered"),
+        ("test", "test alarm"),
+    ]:
         mail = alarm("mail", "a@example.com", verdict)
-        assert "To: a@example.com\n" in mail and f": {subject}\n" in mail and mail.endswith("\n\nthe findings")
+        assert (
+            "To: a@example.com\n" in mail
+            and f": {subject}\n" in mail
+            and mail.endswith("\n\n" + FINDINGS.replace("\r", "\n"))
+        )
     for verdict in ("ok", "still-failing"):
         assert alarm("mail", "a@example.com", verdict) == ""
     alarm("mail", "a@example.com", "failure", status=1)

@@ -49,7 +49,7 @@ def test_a_failed_check_is_announced_until_the_message_is_sent(binaries, tmp_pat
     machine = Machine(binaries.kmsctl, tmp_path)
     (tmp_path / "broken").touch()
     (first,) = machine.check()
-    assert first.startswith("failure: `kmsctl status` could not check anything.")
+    assert first.startswith("failure: Sites may be down: `kmsctl status` could not check anything.")
     assert machine.verdicts() == ["failure"]
     (tmp_path / "broken").unlink()
     assert machine.verdicts() == ["failure"]

@@ -35,6 +35,8 @@ struct FindingKindTests {
             FleetRulesTests.badSites.map(\.kind), FleetRulesTests.badMachines.map(\.kind),
             SiteRulesTests.badFacts.map(\.fact.kind), RotationTests.badFacts.map(\.kind),
         ]
-        #expect(Set(FindingKind.allCases.filter { $0.row.level != .ok }).subtracting(tables.joined()) == [])
+        // Only the command itself can fail as a whole. test_alarm_delivery.py has that case.
+        #expect(
+            Set(FindingKind.allCases.filter { $0.row.level != .ok }).subtracting(tables.joined()) == [.statusFailed])
     }
 }

@@ -173,6 +173,16 @@ struct FleetRulesTests {
         #expect(try fleet.machineFindings().map(\.level) == [.ok, .unknown, .unknown])
     }
 
+    @Test func theViewFromAfarIsNoBetterThanTheServersOwn() throws {
+        var fleet = try Fleet()
+        fleet.server.setDoubts([
+            .unknown(.serving, of: "www", "untrusted"), Finding(.partlyAdopted, of: "www", "a detail"),
+        ])
+        fleet.server = try fleet.server.checked { _ in false }
+        #expect(try fleet.machineFindings().map(\.level) == [.unknown, .warning, .ok])
+        #expect(try fleet.machineFindings().first?.text == "web1: www: untrusted" && fleet.alerts().isEmpty)
+    }
+
     @Test func kmsdsOwnOutageSilencesNoServer() throws {
         var fleet = try Fleet()
         fleet.serverAge += 600

@@ -53,7 +53,19 @@ struct MachineRulesTests {
             Fact(.upstreamRejects, .serving, .failure) { $0.certificatesWithoutClientAuth = [("proxy", "a.pem")] },
             Fact(.wrongStaplingFile, .serving, .failure) { $0.staplingFiles[0].fits = false },
             Fact(.fixedStaplingFile, .renewal, .warning) { $0.staplingFiles[0].isCertificateReplaced = true },
-            Fact(.kmsUnavailable, .serving, .failure) { $0.failedLogins = [cause] },
+            Fact(.kmsUnavailable, .serving, .failure) { $0.failedLogins = [("kms", cause)] },
+            Fact(.kmsUnavailable, .serving, .failure) { $0.failedRenewers = [("kms", outage)] },
+            Fact(.renewalBlocked, .renewal, .failure) { $0.failedRenewers = [("kms", cause)] },
+            Fact(.credentialTouched, .renewal, .warning) { $0.touchedCredentialFile = "key" },
+            Fact(.startFails, .restart, .failure) { $0.takenAddresses = ["*:8080"] },
+            Fact(.reloadPending, .restart, .warning) { $0.unloadedFile = "nginx.conf" },
+            Fact(.reloadPending, .restart, .warning) {
+                $0.unloadedCertificates = [("www", now - day...now + 89 * day)]
+            },
+            Fact(.overdue, .renewal, .failure) { $0.unloadedCertificates = [("www", now - 89 * day...now + day)] },
+            Fact(.expired, .serving, .failure) { $0.unloadedCertificates = [("www", now - 90 * day...now - 1)] },
+            Fact(.notServed, .serving, .failure) { $0.addressFaults = [("www", .ownListener("a cause"))] },
+            Fact(.otherAddress, .serving, .warning) { $0.addressFaults = [("www", .otherBlock("[::]:443"))] },
             Fact(.loginLimited, .renewal, .warning) { $0.loginLimits = [cause] },
             Fact(.caRenewed, .renewal, .warning) { $0.outdatedCAs = [("kms", now)] },
             expiring(.tlsExpiring, .kmsCertificate(endpoint: "kms")),
@@ -65,8 +77,8 @@ struct MachineRulesTests {
             Fact(.endsBeforeCertificate, .renewal, .warning) {
                 $0.endDates = [EndDate(of: .key(name: "www"), end: now + 30 * day, neededUntil: now + 31 * day)]
             },
-            Fact(.nodeDown, .failover, .warning) { stopNode(for: 900, &$0) },
-            Fact(.cannotFailOver, .failover, .failure) { stopNode(for: 901, &$0) },
+            Fact(.nodeDown, .failover, .warning) { stopNode(for: 21_600, &$0) },
+            Fact(.cannotFailOver, .failover, .failure) { stopNode(for: 21_601, &$0) },
             Fact(.cannotFailOver, .failover, .failure) {
                 stopNode(for: 0, &$0)
                 $0.secondKMSs[0].remove(at: 1)
@@ -79,8 +91,8 @@ struct MachineRulesTests {
             Fact(.shortOutage, .renewal, .warning) { stopCA(for: 21_600, &$0) },
             Fact(.renewalBlocked, .renewal, .failure) { stopCA(for: 21_601, &$0) },
             Fact(.renewalBlocked, .renewal, .failure) { stopCA(for: 0, isTemporary: false, &$0) },
-            Fact(.runFailedRecently, .renewal, .warning) { $0.failedRuns = [failedRun(for: 900, mayBeOver: true)] },
-            Fact(.runFailed, .renewal, .failure) { $0.failedRuns = [failedRun(for: 901, mayBeOver: true)] },
+            Fact(.runFailedRecently, .renewal, .warning) { $0.failedRuns = [failedRun(for: 21_600, mayBeOver: true)] },
+            Fact(.runFailed, .renewal, .failure) { $0.failedRuns = [failedRun(for: 21_601, mayBeOver: true)] },
             Fact(.runFailed, .renewal, .failure) { $0.failedRuns = [failedRun(for: 0, mayBeOver: false)] },
             Fact(.diskFull, .renewal, .failure) { $0.fullDirectories = ["/etc"] },
             Fact(.nginxDisabled, .restart, .warning) { $0.disabledUnits = ["nginx"] },

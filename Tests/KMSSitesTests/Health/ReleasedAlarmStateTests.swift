@@ -29,17 +29,19 @@ struct ReleasedAlarmStateTests {
         let both = try #require(checks.first)
         let renewal = try #require(checks.last)
 
-        func verdict(after check: Check, _ failures: [Finding], minutes: Int64) throws -> AlarmHistory.Verdict {
+        func verdict(after check: Check, _ failures: [Finding], minutes: Int64) throws -> AlarmRule.Verdict {
             let state = Data(check.state.utf8)
             var history = try JSONDecoder().decode(AlarmHistory.self, from: state)
             let announcedAt = try JSONDecoder().decode(Times.self, from: state).announcedAt
-            return history.announce(failures, at: announcedAt + minutes * 60)
+            return history.rule.announce(failures, at: announcedAt + minutes * 60)
         }
 
         #expect(try verdict(after: both, both.failures, minutes: 15) == .stillFailing)
         #expect(try verdict(after: both, both.failures, minutes: 24 * 60) == .failure)
         #expect(try verdict(after: both, [], minutes: 15) == .recovered)
         #expect(try verdict(after: renewal, renewal.failures, minutes: 120) == .stillFailing)
-        #expect(try verdict(after: renewal, both.failures, minutes: 120) == .failure)
+        #expect(try verdict(after: renewal, both.failures, minutes: 7 * 60) == .failure)
+        let outage = Finding(.kmsUnavailable, of: "kms", "a detail")
+        #expect(try verdict(after: renewal, [outage], minutes: 15) == .failure)
     }
 }

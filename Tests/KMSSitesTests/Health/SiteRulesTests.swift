@@ -46,6 +46,10 @@ struct SiteRulesTests {
             row(.keyMissing, .serving) { $0.web.kms.versions = [$0.web.ca.key] },
             row(.keyDisabled, .serving) { $0.web.kms.disabledVersions = [0] },
             row(.nginxStopped, .serving) { $0.isStopped = true },
+            row(.notStarted, .serving) { server in
+                server.isStopped = true
+                server.amend = { $0.awaitsFirstStart = true }
+            },
             row(.partlyAdopted, .restart, .warning, on: .adopted) { _ in },
             row(.reverted, .restart, on: renewing) { try $0.web.configure(usesKMS: false) },
             row(.fileMissing, .restart) { _ = try PrivateFile.remove($0.web.path($0.siteFile)) },
@@ -111,6 +115,22 @@ struct SiteRulesTests {
             try fact.apply(&server)
             fact.expect(in: Array(try server.status().findings.prefix(1)))
         }
+    }
+
+    @Test(arguments: ["web1.lan", "web1.home.arpa", "web1.internal"])
+    func aPrivateServerNameNeedsNoCertificate(name: String) throws {
+        let server = try FaultyServer(.joined)
+        try server.replace("www.example.com", with: "www.example.com " + name)
+        #expect(try server.status().findings.isEmpty)
+        try server.replace("www.example.com ", with: "")
+        #expect(try server.status().findings.isEmpty)
+    }
+
+    @Test func aSiteThatNoBlockUsesHurtsNoClient() throws {
+        let server = try FaultyServer(.adoptedWithRenewal)
+        try server.write("pid \(server.web.path("pid")); events {}", to: "nginx.conf")
+        server.web.kms.disabledVersions = [0]
+        #expect(try server.status().findings.map(\.kind) == [.unused])
     }
 
     @Test func onlyAHandshakeWithATrustedChainAndAProvenOrderAreOK() throws {

@@ -22,9 +22,9 @@ extension MachineFacts {
         let nginx = inventory.uses.configuration
         let file = ModuleSettings.keyFile
         guard inventory.hasServerFile, inventory.sites.contains(where: \.isManaged),
-            LoadedState(nginx)?.hasChanged(file) == true
+            let loaded = LoadedState(nginx), loaded.hasChanged(file), nginx.worker(denied: R_OK, to: file) != nil
         else { return }
-        if nginx.worker(denied: R_OK, to: file) != nil { changedCredentialFile = file }
+        if loaded.hasNewContent(file) { changedCredentialFile = file } else { touchedCredentialFile = file }
     }
 
     package mutating func probeTokenFile(of slot: Configuration.Slot, _ nginx: NginxConfiguration) {

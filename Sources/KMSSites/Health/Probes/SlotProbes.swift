@@ -33,7 +33,9 @@ extension MachineFacts {
         } catch {
             let failure = CommandFailure(error)
             // A managed site has this failure as its state.
-            if !sites.contains(where: { $0.state == .kmsUnavailable }) { failedLogins.append(failure) }
+            if !sites.contains(where: { $0.state == .kmsUnavailable }) {
+                failedLogins.append((target.endpoint.text, failure))
+            }
             if failure.code == .unauthenticated, target.slot.remedies.locksOutAcrossNodes { return }
         }
         let seconds = SecondKMSCheck(slot, serving: sites, makesSignatures: isThorough).run()

@@ -3,6 +3,7 @@
 import json
 import re
 import shlex
+import socket
 from datetime import UTC, datetime
 from types import SimpleNamespace
 
@@ -13,9 +14,9 @@ from server_group import ServerGroup
 from certificates import HOST
 from kms import running_kms
 from kmsd_checks.fake_clock import Clock
-from processes import clean_environment, output_of, run
+from processes import clean_environment, free_port, output_of, run
 from services.pebble import Pebble, PebbleFront
-from tls_material import DAY, NOW, make_key
+from tls_material import DAY, NOW, make_ca, make_key
 
 pytestmark = pytest.mark.slow
 
@@ -90,6 +91,152 @@ def test_a_name_that_leads_elsewhere(group, pebble):
     assert_healthy(group)
 
 
+def test_only_a_real_order_ends_a_real_orders_failure(group, pebble):
+    pebble.resolve(HOST, "127.0.0.9")
+    try:
+        renewer(group, "site", "renew", HOST, code=6)
+    finally:
+        pebble.resolve(HOST, None)
+    renewer(group, "site", "renew", HOST, "--dry-run")
+    status = renewer(group, "status", code=2)
+    assert status.startswith("The sites are up. To fix: ") and "DNS" in status and "firewall" in status
+    command = advised(status, "site renew")
+    assert "--dry-run" not in command
+    renewer(group, *command)
+    renewer(group, "renewer", "run")
+    assert_healthy(group)
+
+
+def test_a_stopped_kms_is_a_problem_of_serving(group):
+    group.kms.stop()
+    for status in (renewer(group, "status", code=2), server_status(group.web, 2)):
+        assert status.startswith("Sites are probably down: ") and "serving   failure" in status
+    group.kms.start()
+
+
+@pytest.mark.parametrize("address", ["127.0.0.5", "[::]"])
+def test_an_address_on_which_only_another_block_listens(group, address):
+    web, block = group.web, group.web.root / "sites" / HOST
+    block.write_text(block.read_text().replace(f"listen 127.0.0.1:{web.port}", f"listen {web.port}"))
+    other = web.add_site(NEW)
+    other.write_text(other.read_text().replace("listen 127.0.0.1:", f"listen {web.port}; listen {address}:"))
+    web.nginx.stop()
+    web.nginx.start()
+    own = server_status(web, 0)
+    assert f"{HOST}: clients of {address}:{web.port} get another site's certificate" in own
+    web.nginx.configuration.with_name("nginx.pid.kms-run").unlink()
+    web("sync")
+    assert "get another site's certificate" in renewer(group, "status")
+    line = re.search(r"Add `(listen .*;)`", own)[1]
+    block.write_text(block.read_text().replace("server_name", f"{line} server_name", 1))
+    web.nginx.reload()
+    assert_healthy(group)
+
+
+def test_a_reload_that_fails_because_a_port_is_taken(group):
+    web, more = group.web, group.web.root / "sites/more"
+    with socket.create_server(("127.0.0.1", free_port())) as other:
+        more.write_text(f"server {{ listen {other.getsockname()[1]}; }}")
+        assert "restart   failure" in assert_noticed(group, "another program has this address")
+    assert f"NGINX has not loaded the current {more}" in server_status(web, 0)
+    web.nginx.reload()
+    assert_healthy(group)
+
+
+def test_a_key_files_site_still_serves_an_expired_certificate(group):
+    web, key = group.web, make_key()
+    files = web.pair(NEW, key=key)
+    valid = files[1].read_bytes()
+    files[1].write_bytes(pem(web.ca.issue(NEW, key, begin=NOW - 90 * DAY, end=NOW - DAY)))
+    web.add_site(NEW, files)
+    web.nginx.reload()
+    files[1].write_bytes(valid)
+    assert assert_noticed(group, "has not loaded the new certificate").startswith(f"Sites are down: {NEW}")
+    web.nginx.reload()
+    assert_healthy(group)
+    assert re.search(f"serving +unknown .*{NEW}: NGINX does not use the KMS", renewer(group, "status"))
+
+
+def test_the_renewer_knows_that_a_server_distrusts_its_chain(group):
+    assert "serving   ok" in renewer(group, "status")
+    del group.web.env["SSL_CERT_FILE"]
+    group.web("sync")
+    for status in (server_status(group.web, 0), renewer(group, "status")):
+        assert re.search("serving +unknown .*does not trust the chain", status) and "serving   ok" not in status
+
+
+def test_a_catch_all_block_is_not_judged(group):
+    web = group.web
+    expired = make_ca("localhost", end=NOW - DAY)
+    files = web.pair("default", key=expired.key)
+    files[1].write_bytes(expired.pem)
+    web.add_site("_", files, "return 444;")
+    web.nginx.reload()
+    assert_healthy(group)
+    assert "serving   unknown" not in server_status(web, 0)
+
+
+def include_last(block, rest: str):
+    """As a template does that appends its extra lines."""
+    include = re.search(r"include \S+acme-challenge.inc\S*;", block.read_text())[0]
+    text = block.read_text().replace(include, "").rstrip().removesuffix("}")
+    block.write_text(f"{text} {rest} {include} }}\n")
+
+
+def test_an_include_after_a_return_does_not_answer(group):
+    web, block = group.web, group.web.root / "sites" / HOST
+    texts = {file: file.read_text() for file in (web.redirect, block)}
+    web.redirect.write_text(texts[web.redirect].replace("$host/;", "$host$request_uri;"))
+    include_last(web.redirect, "")
+    web.nginx.reload()
+    # The CA follows the redirect to the site's own block.
+    assert_healthy(group)
+    run(group.binaries.kmsctl, "site", "add", NEW, "--wait=0s", group.state, env=group.env, check=False)
+    assert f"challenge for {NEW}" in web("sync", code=2)
+    group.admin("site", "remove", NEW, "--yes")
+    include_last(block, "return 403;")
+    web.nginx.reload()
+    assert "status 403" in server_status(web, 2) and "the first line" in web("sync", "--site", HOST, code=2)
+    for file, text in texts.items():
+        file.write_text(text)
+    web.nginx.reload()
+    assert_healthy(group)
+
+
+def test_sync_shows_and_plans_an_edit(group):
+    web = group.web
+    web.redirect.write_text(re.sub("include .*;", "", web.redirect.read_text()))
+    web.nginx.reload()
+    before = web.snapshot()
+    planned = json.loads(run(*web.command("sync", "--dry-run", "--json"), env=web.env).stdout)
+    assert planned == {"event": "planned", "step": "configure", "file": str(web.redirect)}
+    assert web.snapshot() == before
+    done = json.loads(run(*web.command("sync", "--json"), env=web.env).stdout)
+    assert done == {"event": "configured", "changed": True, "file": str(web.redirect)}
+    assert web("sync", "--json") == ""
+
+
+def test_a_first_site_without_a_listener_for_challenges(group):
+    web = group.add_server()
+    web.redirect.write_text(f"server {{ listen 127.0.0.1:{web.port}; }}")
+    web.start()
+    group.join(web)
+    add = ("site", "add", NEW, "--wait=1s", group.state)
+    assert '"temporary"' in group.admin(*add, "--json", code=3)
+    group.web("sync")
+    cause = f"NGINX does not listen on port {group.pebble.challenge_port}"
+    assert cause in web("sync", code=2) and cause in server_status(web, 2)
+    assert f"{web.name} reports: {cause}" in group.admin(*add, code=3)
+
+
+def test_removing_a_server_names_the_hosts_that_share_its_credential(group):
+    web = group.web
+    run("unshare", "--uts", "sh", "-c", 'hostname clone7 && exec "$@"', "sh", *web.command("sync"), env=web.env)
+    assert re.search("warning: these hosts .*clone7", group.admin("server", "remove", web.name, "--yes"))
+    group.admin("server", "remove", web.name, "--yes", code=5)
+    assert '"changed" : false' in group.admin("server", "remove", web.name, "--yes", "--if-exists", "--json")
+
+
 @pytest.mark.parametrize("is_copy", [False, True], ids=["added name", "copied block"])
 def test_a_name_that_the_certificate_lacks(group, is_copy):
     web = group.web
@@ -113,6 +260,7 @@ def test_a_lost_include(group):
     assert "restart   failure" in renewer(group, "status", code=2)
     assert "still use" in group.admin("site", "remove", HOST, "--yes", code=1)
     (group.folder / "options.conf").touch()
+    group.web.nginx.reload()
     assert_healthy(group)
 
 
@@ -124,6 +272,7 @@ def test_a_deleted_block_does_not_hide_a_lost_log_folder(group):
     assert_noticed(group, "logs/access.log", sync_code=2)
     (group.folder / "logs").mkdir()
     block.rename(web.root / "sites" / HOST)
+    web.nginx.reload()
     assert_healthy(group)
 
 
@@ -169,6 +318,7 @@ def test_a_site_with_a_key_file_expires(group):
     web.add_site(NEW, files)
     assert_noticed(group, "valid only until")
     files[1].write_bytes(valid)
+    web.nginx.reload()
     assert_healthy(group)
 
 

@@ -207,11 +207,14 @@ def test_the_alarm_by_mail(reader):
     assert "the alarm has failed" in reader.shell("! kmsctl status")
     reader.shell(advice.replace("ADDRESS", "root"))
     reader.shell(code_block("nginx.md", "--test-alarm").replace("admin@example.com", "root"))
-    for change in (":", "systemctl disable kmsd", ":", "rm -r /run/kms-status", "systemctl enable kmsd", ":"):
+    # kmsd's failure to start at boot hurts no client, so it has no mail of its own yet.
+    changes = (":", "systemctl disable kmsd", "systemctl stop kmsd", ":", "rm -r /run/kms-status")
+    for change in (*changes, "systemctl enable --now kmsd", ":"):
         reader.shell(change)
         run_status_timer(reader)
-    assert sorted(subjects()) == ["action needed", "recovered", "test alarm", "test alarm"]
-    assert "a reboot would not start kmsd" in reader.shell("cat /var/mail/*")
+    outage, *others = sorted(subjects())
+    assert outage.startswith("action needed: Sites are probably down: ")
+    assert others == ["recovered", "test alarm", "test alarm"]
 
     # A check that has nothing to mail does not show that mail works.
     reader.shell("mkdir -p /usr/local/sbin; ln -s /bin/false /usr/local/sbin/sendmail; ! kmsctl status --test-alarm")
@@ -229,7 +232,7 @@ def test_the_heartbeat(reader):
     line = code_block("status.md", "alarms/heartbeat").replace("https://monitor.example.com", "http://127.0.0.1:81")
     reader.machine.write("/etc/kms-pkcs11/status.conf", line, "600")
     assert "TOKEN" not in reader.shell("! kmsctl status --test-alarm")
-    for change in ("systemctl restart nginx", ":", "systemctl disable kmsd", ":", "systemctl enable kmsd"):
+    for change in ("systemctl restart nginx", ":", "systemctl stop kmsd", ":", "systemctl start kmsd"):
         reader.shell(change)
         run_status_timer(reader)
     reader.shell("kmsctl status --test-alarm; systemctl stop kms-status.timer")

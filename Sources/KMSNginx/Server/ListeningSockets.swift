@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import Glibc
+import KMSSupport
+
+/// Compares the `listen` lines with the TCP sockets of the machine.
+///
+/// `nginx -t` ignores an address that is in use, because the running NGINX normally has it.
+package struct ListeningSockets {
+    /// The addresses that a reload or a start could not bind, because another program listens on them.
+    package private(set) var takenAddresses: [String] = []
+
+    /// Returns nil if NGINX is not running, or if this user cannot see its sockets.
+    package init?(_ configuration: NginxConfiguration) {
+        guard let master = NginxProcess(configuration),
+            let descriptors = try? GivenFile.names(inFolder: "/proc/\(master.pid)/fd")
+        else { return nil }
+        let ownSockets = Set(descriptors.compactMap { Self.target(ofLink: "/proc/\(master.pid)/fd/\($0)") })
+        guard !ownSockets.isEmpty else { return nil }
+        let sockets = ["tcp", "tcp6"].flatMap { Self.listening(in: "/proc/\(master.pid)/net/\($0)") }
+        // An address on one of NGINX's own ports cannot be told from NGINX's sockets by a test.
+        let ownPorts = Set(sockets.filter { ownSockets.contains("socket:[\($0.inode)]") }.map(\.port))
+        let otherPorts = Set(sockets.map(\.port)).subtracting(ownPorts)
+        takenAddresses = configuration.tcpAddresses.filter { address in
+            guard let port = NginxConfiguration.port(of: address), otherPorts.contains(port) else { return false }
+            return SocketAddress(address.replacing("*", with: "0.0.0.0"))?.isInUse == true
+        }
+    }
+
+    private static func target(ofLink path: String) -> String? {
+        var buffer = [CChar](repeating: 0, count: 64)
+        let count = readlink(path, &buffer, buffer.count)
+        guard count > 0 else { return nil }
+        return String(decoding: buffer.prefix(count).map(UInt8.init(bitPattern:)), as: UTF8.self)
+    }
+
+    /// Reads a table of proc_net(5). The kernel lists the listening sockets first, so a busy server's table is not read whole.
+    private static func listening(in path: String) -> [(port: UInt16, inode: String)] {
+        guard let file = fopen(path, "re") else { return [] }
+        defer { fclose(file) }
+        var sockets: [(port: UInt16, inode: String)] = []
+        var line = [CChar](repeating: 0, count: 512)
+        while fgets(&line, Int32(line.count), file) != nil {
+            let text = String(decoding: line.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
+            let fields = text.split(separator: " ")
+            guard fields.count > 9, let port = UInt16(fields[1].suffix(4), radix: 16) else { continue }
+            let listenState = "0A"
+            guard fields[3] == listenState else { break }
+            sockets.append((port, String(fields[9])))
+        }
+        return sockets
+    }
+}
+
+extension NginxConfiguration {
+    fileprivate var tcpAddresses: [String] {
+        let lines = arguments(of: "listen").filter { !$0.contains("quic") && !$0.contains("udp") }
+        return lines.compactMap(\.first).map(Self.address(ofListen:)).unique
+    }
+}

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+import KMSChains
+import KMSFleet
+import KMSNginx
+import OpenSSLCrypto
+
+extension MachineFacts {
+    /// Each handshake costs a signature.
+    private static var maxHandshakes: Int { 32 }
+
+    /// Finds what a missing or a failed reload has left.
+    mutating func probeReload(of sites: [SiteStatus], _ inventory: Inventory) {
+        let configuration = inventory.uses.configuration
+        guard let loaded = LoadedState(configuration) else { return }
+        takenAddresses = ListeningSockets(configuration)?.takenAddresses ?? []
+        unloadedFile = configuration.paths.first(where: loaded.hasNewContent)
+        // A site with a key in the KMS has its own handshake.
+        let renewed = sites.filter { !$0.site.usesKMS && loaded.hasChanged($0.site.certificateFile) }
+        for status in renewed.prefix(Self.maxHandshakes) {
+            guard let chain = status.observation.installed,
+                let probe = inventory.uses.sites(using: status.site.certificateFile).first?.probe(for: chain),
+                case .other(_, let sent) = Served(chain, at: probe, inventory.nginx.control)
+            else { continue }
+            unloadedCertificates.append((status.site.title, sent.validity))
+        }
+    }
+
+    /// Makes handshakes at the addresses that the sites' own checks leave out.
+    mutating func probeAddresses(of sites: [SiteStatus], _ inventory: Inventory) {
+        let control = inventory.nginx.control
+        var own: [(site: String, chain: CertificateChain, probe: TLSProbe)] = []
+        var others: [(site: String, chain: CertificateChain, address: String, probe: TLSProbe)] = []
+        for status in sites where status.severity != .failure {
+            guard let chain = status.observation.installed else { continue }
+            for block in inventory.uses.sites(using: status.site.certificateFile) {
+                let title = block.names.first?.text ?? status.site.title
+                others += block.probesOfOtherBlocks(for: chain).map { (title, chain, $0.address, $0.probe) }
+                guard status.observation.hasSigned else { continue }
+                own += block.probes(for: chain).filter { $0 != status.observation.probe }.map { (title, chain, $0) }
+            }
+        }
+        for (site, chain, probe) in own.prefix(Self.maxHandshakes) {
+            guard let cause = Served(chain, at: probe, control).cause else { continue }
+            addressFaults.append((site, .ownListener(cause)))
+            // Further handshakes could each wait for their deadline.
+            return
+        }
+        for (site, chain, address, probe) in others.prefix(Self.maxHandshakes) {
+            switch Served(chain, at: probe, control) {
+            case .served: continue
+            case .other(_, let sent) where probe.isNamed(in: sent): continue
+            case .handshakeFailed(_, let failure) where failure.isUnresponsive: return
+            default: addressFaults.append((site, .otherBlock(address)))
+            }
+        }
+    }
+}
+
+extension TLSProbe {
+    fileprivate func isNamed(in chain: CertificateChain) -> Bool {
+        serverName.map { [.dns($0)].notCovered(by: chain.names).isEmpty } == true
+    }
+}
