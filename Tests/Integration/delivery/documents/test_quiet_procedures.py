@@ -1,4 +1,4 @@
-"""No procedure of nginx.md sends an alarm, although the timers fire after each command. The tests build on each other."""
+"""No procedure of nginx.md sends an alarm, with the timers firing after each command. The tests build on each other."""
 
 import re
 
