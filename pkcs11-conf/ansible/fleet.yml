@@ -1,86 +1,178 @@
 # Sets up the fleet of nginx.md. The inventory has the web servers in the group `web`, and the renewer in the group
-# `renewer`, where root has run `kmsctl login` or `bao login` as an administrator.
-# The variables are in group_vars/all.yml.
+# `renewer`. The variables are in group_vars/all.yml.
 - name: Set up the renewer
   hosts: renewer
   become: true
   environment: "{{ kms_environment }}"
   gather_facts: false
+  vars_files: [derived.yml]
   tasks:
+    - name: Check the names of the sites
+      ansible.builtin.import_tasks: names.yml
+    - name: Log in
+      ansible.builtin.import_tasks: login.yml
+    - name: Look for the renewer's folder
+      ansible.builtin.stat:
+        path: /var/lib/kms-renewer
+      register: kms_renewer_folder
+    - name: Find the settings of each group
+      ansible.builtin.find:
+        paths: /var/lib/kms-renewer
+        patterns: renewer.json
+        recurse: true
+        depth: 2
+      when: kms_renewer_folder.stat.exists
+      register: kms_settings_files
+    # They can have the password of a proxy.
+    - name: Read the settings
+      ansible.builtin.slurp:
+        src: "{{ item }}"
+      loop: "{{ kms_settings_files.files | default([]) | map(attribute='path') | list }}"
+      register: kms_settings
+      no_log: true
+    - name: Compare them with the variables
+      ansible.builtin.set_fact:
+        kms_is_set_up: >-
+          {{ kms_settings.results | map(attribute='content') | map('b64decode') | map('from_json')
+             | selectattr('group', 'eq', kms_group | string) | selectattr('email', 'eq', acme_email)
+             | selectattr('acmeServer', 'eq', acme_server) | list | length > 0 }}
+    - name: Predict the setup
+      ansible.builtin.debug:
+        msg: The renewer would be set up for {{ acme_server }}, and the sites would use that CA.
+      when: ansible_check_mode and not kms_is_set_up
+      changed_when: true
+    # A renewer that has its settings works without the administrator, so an expired login (status 4) is no failure.
     - name: Make this machine the group's renewer
       ansible.builtin.command:
         argv: [kmsctl, renewer, setup, --json, "--group={{ kms_group }}", "--acme-email={{ acme_email }}",
                "--acme-server={{ acme_server }}"]
-      register: setup
-      changed_when: setup.rc == 0 and (setup.stdout | from_json).changed
+      when: not ansible_check_mode
+      register: kms_setup
+      changed_when: kms_setup.rc == 0 and (kms_setup.stdout | from_json).changed
+      failed_when: kms_setup.rc != 0 and not (kms_setup.rc == 4 and kms_is_set_up)
 
 - name: Connect the web servers
   hosts: web
   become: true
   gather_facts: false
+  vars_files: [derived.yml]
   # The first server's key becomes the group's.
   serial: 1
   tasks:
+    - name: Check the names of the sites
+      ansible.builtin.import_tasks: names.yml
     - name: Install NGINX and its module
       ansible.builtin.apt:
         name: [nginx, kms-nginx]
-    - name: Look for the server's API key
-      ansible.builtin.stat:
-        path: /etc/kms-pkcs11/api-key
-        get_checksum: false
-      register: api_key
-    - name: Join the group
-      when: not api_key.stat.exists
-      block:
-        - name: Create the server file
-          ansible.builtin.command:
-            argv: [kmsctl, server, add, "{{ inventory_hostname }}", "--group={{ kms_group }}", --output=-]
-          delegate_to: "{{ groups.renewer[0] }}"
-          environment: "{{ kms_environment }}"
-          register: server_file
-          changed_when: true
-          no_log: true
-        - name: Adopt the server
-          ansible.builtin.command:
-            argv: [kmsctl, nginx, adopt, --yes, /dev/stdin]
-            stdin: "{{ server_file.stdout }}"
-          changed_when: true
-          no_log: true
+      register: kms_packages
+    - name: Connect the server
+      ansible.builtin.import_tasks: connect.yml
+      when: not (ansible_check_mode and kms_packages is changed)
 
-- name: Add the sites
+# A new site gets only its block for port 80 here, so that the CA's challenge has a listener.
+- name: Prepare the web servers
+  hosts: web
+  become: true
+  gather_facts: false
+  vars_files: [derived.yml]
+  tasks:
+    - name: Update the server blocks
+      ansible.builtin.import_tasks: blocks.yml
+      when: not ansible_check_mode
+
+- name: Announce the sites
+  hosts: renewer
+  become: true
+  environment: "{{ kms_environment }}"
+  gather_facts: false
+  vars_files: [derived.yml]
+  tasks:
+    - name: List the sites
+      ansible.builtin.import_tasks: list.yml
+    - name: Predict the orders
+      ansible.builtin.debug:
+        msg: "{{ item.name }} would get a certificate."
+      loop: "{{ kms_orders | selectattr('is_incomplete') | list if ansible_check_mode else [] }}"
+      loop_control:
+        label: "{{ item.name }}"
+      changed_when: true
+    # For a new name, this stops before the order, because the servers do not answer its challenge yet.
+    - name: Generate each key, and publish its names
+      ansible.builtin.command:
+        argv: "{{ ['kmsctl', 'site', 'add', '--wait=0s'] + item.arguments }}"
+      loop: "{{ [] if ansible_check_mode else kms_orders }}"
+      loop_control:
+        label: "{{ item.name }}"
+      register: kms_announced
+      changed_when: kms_announced.rc == 0 and (kms_announced.stdout | from_json).changed
+      failed_when: false
+
+- name: Answer the CA's challenges
+  hosts: web
+  become: true
+  gather_facts: false
+  tasks:
+    - name: Fetch the new names
+      ansible.builtin.command: kmsctl nginx sync --json
+      when: not ansible_check_mode
+      register: kms_sync
+      changed_when: kms_sync.stdout != ""
+      # One failing site must not hold up the others. The last sync reports it.
+      failed_when: false
+
+- name: Get the certificates
   hosts: renewer
   become: true
   environment: "{{ kms_environment }}"
   gather_facts: false
   tasks:
-    - name: Generate each key, and get its certificate
+    # Status 6 means that the CA was asked already.
+    - name: Order each missing certificate
       ansible.builtin.command:
-        argv: [kmsctl, site, add, --json, "--group={{ kms_group }}", "{{ item }}"]
-      loop: "{{ sites }}"
-      register: added
-      changed_when: added.rc == 0 and (added.stdout | from_json).changed
+        argv: "{{ ['kmsctl', 'site', 'add'] + item.arguments }}"
+      loop: "{{ kms_announced.results | rejectattr('rc', 'in', [0, 6]) | map(attribute='item') | list }}"
+      loop_control:
+        label: "{{ item.name }}"
+      register: kms_ordered
+      changed_when: kms_ordered.rc == 0
+      failed_when: false
 
 - name: Serve the sites
   hosts: web
   become: true
   gather_facts: false
+  vars_files: [derived.yml]
   tasks:
-    - name: Write the server blocks
-      ansible.builtin.template:
-        src: site.conf.j2
-        dest: /etc/nginx/conf.d/{{ item.item }}.conf
-        mode: "0644"
-      loop: "{{ hostvars[groups.renewer[0]].added.results }}"
-      loop_control:
-        label: "{{ item.item }}"
-      notify: Reload NGINX
-    # It prints a line for each change.
+    - name: Update the server blocks
+      when: not (ansible_check_mode and kms_packages is changed)
+      block:
+        - name: Update the server blocks
+          ansible.builtin.import_tasks: blocks.yml
+        - name: Show the names that other blocks serve
+          ansible.builtin.debug:
+            msg: "{{ (kms_blocks.stdout | from_json).notes }}"
+          when: (kms_blocks.stdout | from_json).notes | length > 0
     - name: Write the key references and certificates
       ansible.builtin.command: kmsctl nginx sync --json
-      register: sync
-      changed_when: sync.stdout != ""
-  handlers:
-    - name: Reload NGINX
-      ansible.builtin.service:
-        name: nginx
-        state: reloaded
+      when: not ansible_check_mode
+      register: kms_sync
+      changed_when: kms_sync.stdout != ""
+      # A failure of all servers would end the playbook before it has shown the failed orders.
+      failed_when: false
+
+- name: Report the failures
+  hosts: renewer:web
+  gather_facts: false
+  tasks:
+    - name: Fail for each order and sync that has failed
+      ansible.builtin.fail:
+        msg: "{{ kms_failures[item].stderr }}"
+      # Ansible prints each failed item in full, so the items are only numbers.
+      loop: "{{ range(kms_failures | length) | list }}"
+      loop_control:
+        label: "{{ kms_failures[item].item.name | default('sync') }}"
+      vars:
+        kms_failures: >-
+          {{ (kms_announced.results | default([]) | selectattr('rc', 'eq', 6) | list
+              + kms_ordered.results | default([]) + [kms_sync | default({})])
+             | selectattr('rc', 'defined') | rejectattr('rc', 'eq', 0) | list }}

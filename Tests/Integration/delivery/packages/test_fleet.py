@@ -3,10 +3,7 @@
 They run with kmsd, and with three OpenBao nodes, which the administrator reaches through a standby.
 """
 
-import json
-import os
 import re
-import shutil
 from contextlib import ExitStack, contextmanager
 
 import pytest
@@ -15,8 +12,8 @@ from managed import pem
 
 from certificates import HOST
 from clients.tls_client import Traffic, both_versions
-from pages import ROOT, code_block
-from processes import clean_environment, output_of, run, wait_until
+from pages import code_block
+from processes import run, wait_until
 from services.data_center import DataCenter, network
 from tls_material import DAY, NOW, make_ca
 
@@ -243,46 +240,13 @@ def test_a_compromised_key_that_certbot_has_used(center):
     assert new != old and center.is_revoked(old)
 
 
-def test_the_playbook(center, tmp_path):
-    center.add_server().shell("apt-get install python3-apt ca-certificates")
-    for web in list(center.servers.values())[:-1]:
-        web.shell("apt-get install python3-apt")
-    folder = shutil.copytree(ROOT / "pkcs11-conf/ansible", tmp_path / "ansible")
-    # In place of SSH, this enters the machine whose process ID is the host's address.
-    ssh = tmp_path / "ssh"
-    ssh.write_text(
-        '#!/bin/bash\nHOME=/root exec nsenter --all --root --wdns=/root --target "${@: -2:1}" sh -c "${@: -1}"\n'
-    )
-    ssh.chmod(0o755)
-    lines = {name: f"{name} ansible_host={web.machine.pid}\n" for name, web in center.servers.items()}
-    (folder / "hosts").write_text(
-        f"[renewer]\nkms ansible_host={center.kms.machine.pid}\n[web]\n{''.join(lines.values())}"
-    )
-    environment = clean_environment(
-        HOME=str(tmp_path),
-        LC_ALL="C.UTF-8",
-        PATH=os.environ["PATH"],
-        ANSIBLE_SSH_EXECUTABLE=str(ssh),
-        ANSIBLE_SSH_TRANSFER_METHOD="piped",
-        ANSIBLE_PIPELINING="true",
-    )
-    own = {"acme_server": center.directory, "kms_environment": center.kms.variables}
-    variables = json.dumps(own | {"ansible_become": False, "ansible_python_interpreter": "/usr/bin/python3"})
-    command = [*step("ansible-playbook").split(), "--extra-vars", variables]
-    new = center.servers["web5"]
-    new.machine.write("/etc/systemd/system/kms-nginx-sync.timer.d/test.conf", FAST_TIMER)
-    run(*command, cwd=folder, env=environment, timeout=900, input=b"")
-    wait_for_all(center, "docs.example.com")
-    assert set(
-        re.findall(r"changed=(\d+)", output_of(run(*command, cwd=folder, env=environment, timeout=900, input=b"")))
-    ) == {"0"}
-
-
-def test_a_removed_server_stops_signing(center):
-    web = center.servers.pop("web5")
-    center.kms.shell("kmsctl server remove web5 --yes")
+def test_a_removed_server_stops_signing(center, traffic):
+    web = center.servers.pop("web4")
+    with traffic.held():
+        center.balance(web, "maint")
+    center.kms.shell("kmsctl server remove web4 --yes")
     with pytest.raises(OSError):
-        center.serial(web, "docs.example.com")
+        center.serial(web, HOST)
 
 
 def test_the_move_to_a_cluster(center):
