@@ -126,9 +126,9 @@ provider:
 		flags=(-isystem "$$prefix/include" -L "$$lib" -Xlinker -rpath -Xlinker "$$lib"); \
 	fi; \
 	mkdir -p "$$(dirname '$(PROVIDER)')"; \
-	$(CC) -std=gnu17 -O2 -Wall -Wextra -fPIC $$(grep ^- Sources/NginxModule/hardening.flags) -shared -ISources/OpenSSLProvider/include \
-		"$${flags[@]}" $(CFLAGS) -o '$(PROVIDER)' $(wildcard Sources/OpenSSLProvider/*.c Sources/OpenSSLProvider/*/*.c) $(LDFLAGS) -lcrypto -ldl \
-		-Wl,--version-script=Sources/OpenSSLProvider/exports.map,-Bsymbolic,-z,nodelete
+	$(CC) -std=gnu17 -O2 -Wall -Wextra -fPIC $$(grep ^- Sources/NginxModule/hardening.flags) -shared -ISources/Provider/OpenSSLProvider/include \
+		"$${flags[@]}" $(CFLAGS) -o '$(PROVIDER)' $(wildcard Sources/Provider/OpenSSLProvider/*.c Sources/Provider/OpenSSLProvider/*/*.c) $(LDFLAGS) -lcrypto -ldl \
+		-Wl,--version-script=Sources/Provider/OpenSSLProvider/exports.map,-Bsymbolic,-z,nodelete
 	@echo '$(PROVIDER)'
 
 build: swift packages nginx-module
@@ -146,7 +146,7 @@ quick-build: swift packages
 lint: lint-packages venv lint-swift
 	@echo '== Checking the sources'
 	.ci/lint check
-	tsc --project Sources/CConsole/Files/jsconfig.json
+	tsc --project Sources/kmsd/CConsole/Files/jsconfig.json
 
 lint-swift:
 	@if [ -z "$$(.ci/require-swift)" ]; then $(SWIFT) format lint --strict --recursive $(SWIFT_FILES); \
@@ -277,7 +277,7 @@ image-files:
 	mv "$$new"/*.tar.* $(IMAGES)/nginx && mv "$$new/kmsd.tar" $(IMAGES)/kmsd && uname -m >$(IMAGES)/nginx/architecture
 
 # podman keeps the health check only in images of Docker's format.
-PRODUCT_VERSION = $(shell .ci/version)
+PRODUCT_VERSION = $(or $(shell .ci/version),$(error .ci/version has failed))
 build-image = BUILDAH_FORMAT=docker $(CONTAINERS) build --tag $(1) --tag $(1):$(PRODUCT_VERSION) \
 	--label org.opencontainers.image.version=$(PRODUCT_VERSION)
 image: products image-files

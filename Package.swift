@@ -44,38 +44,41 @@ let package = Package(
         .support("CVersion"),
 
         // What the module, kmsd and kmsctl share.
-        .target(
-            name: "KMSSupport", dependencies: ["CForkSupport", "CSystemSymbols", "CTaskScheduler"],
+        .source(
+            "KMSSupport", in: .shared, dependencies: ["CForkSupport", "CSystemSymbols", "CTaskScheduler"],
             swiftSettings: Compile.swift),
-        .target(name: "KMSModel", swiftSettings: Compile.swift),
-        .target(name: "FortanixAPI", dependencies: ["KMSModel"], swiftSettings: Compile.swift),
-        .target(name: "KMSConfiguration", dependencies: ["KMSSupport", "TOMLKit"], swiftSettings: Compile.swift),
-        .target(
-            name: "OpenSSLCrypto", dependencies: ["COpenSSL", "KMSModel", "KMSSupport"], swiftSettings: Compile.swift),
-        .target(name: "KMSChains", dependencies: Layer.base, swiftSettings: Compile.swift),
-        .target(name: "KMSFleet", dependencies: Layer.base + ["KMSChains"], swiftSettings: Compile.swift),
+        .source("KMSModel", in: .shared, swiftSettings: Compile.swift),
+        .source("FortanixAPI", in: .shared, dependencies: ["KMSModel"], swiftSettings: Compile.swift),
+        .source(
+            "KMSConfiguration", in: .shared, dependencies: ["KMSSupport", "TOMLKit"], swiftSettings: Compile.swift),
+        .source(
+            "OpenSSLCrypto", in: .shared, dependencies: ["COpenSSL", "KMSModel", "KMSSupport"],
+            swiftSettings: Compile.swift),
+        .source("KMSChains", in: .shared, dependencies: Layer.base, swiftSettings: Compile.swift),
+        .source("KMSFleet", in: .shared, dependencies: Layer.base + ["KMSChains"], swiftSettings: Compile.swift),
 
         // kms_pkcs11.so, from the network up.
-        .target(
-            name: "KMSTransport",
+        .source(
+            "KMSTransport", in: .client,
             dependencies: ["CCurl", "CForkSupport", "COpenSSL", "CTaskScheduler", "CTransport", "KMSSupport"],
             swiftSettings: Compile.swift),
-        .target(
-            name: "KMSBackend", dependencies: ["KMSModel", "KMSSupport", "KMSTransport"], swiftSettings: Compile.swift),
-        .target(name: "KMSClient", dependencies: Layer.backend, swiftSettings: Compile.withoutFoundation),
-        .target(name: "Cryptoki", dependencies: Layer.client + ["CPKCS11"], swiftSettings: Compile.swift),
-        .target(
-            name: "PKCS11Module", dependencies: ["Cryptoki", "CRuntimeReset"], swiftSettings: Compile.swift,
+        .source(
+            "KMSBackend", in: .client, dependencies: ["KMSModel", "KMSSupport", "KMSTransport"],
+            swiftSettings: Compile.swift),
+        .source("KMSClient", in: .client, dependencies: Layer.backend, swiftSettings: Compile.withoutFoundation),
+        .source("Cryptoki", in: .pkcs11, dependencies: Layer.client + ["CPKCS11"], swiftSettings: Compile.swift),
+        .source(
+            "PKCS11Module", in: .pkcs11, dependencies: ["Cryptoki", "CRuntimeReset"], swiftSettings: Compile.swift,
             linkerSettings: Link.module),
 
         // kms_openssl.so: OpenSSL's provider and engine, which load the module.
-        .target(name: "OpenSSLProvider", exclude: ["exports.map"], cSettings: Compile.c),
-        .target(name: "ProviderLibrary", dependencies: ["OpenSSLProvider"], linkerSettings: Link.provider),
+        .source("OpenSSLProvider", in: .provider, exclude: ["exports.map"], cSettings: Compile.c),
+        .source("ProviderLibrary", in: .provider, dependencies: ["OpenSSLProvider"], linkerSettings: Link.provider),
 
         // kmsd.
-        .target(name: "CConsole", exclude: ["Files"], cSettings: Compile.c),
-        .target(
-            name: "KMSStore",
+        .source("CConsole", in: .kmsd, exclude: ["Files"], cSettings: Compile.c),
+        .source(
+            "KMSStore", in: .kmsd,
             dependencies: Layer.base + [
                 "CStorage",
                 .product(name: "GRDB", package: "GRDB.swift"),
@@ -85,9 +88,9 @@ let package = Package(
                 .product(name: "NIOPosix", package: "swift-nio"),
             ],
             swiftSettings: Compile.swift),
-        .target(name: "KMSMaintenance", dependencies: Layer.store, swiftSettings: Compile.swift),
-        .target(
-            name: "KMSServer",
+        .source("KMSMaintenance", in: .kmsd, dependencies: Layer.store, swiftSettings: Compile.swift),
+        .source(
+            "KMSServer", in: .kmsd,
             dependencies: Layer.store + [
                 "CConsole", "CQRCode", "KMSChains", "KMSConfiguration", "KMSFleet",
                 .product(name: "Configuration", package: "swift-configuration"),
@@ -104,22 +107,25 @@ let package = Package(
             ],
             // The library is static, so that servers need no further package.
             swiftSettings: Compile.swift, linkerSettings: [.linkedLibrary(":libqrcodegen.a")]),
-        .executableTarget(
-            name: "kmsd", dependencies: Layer.server + ["CProcess", "CVersion", Layer.argumentParser],
-            swiftSettings: Compile.swift, linkerSettings: Link.program),
+        .program(
+            "kmsd", in: .kmsd, dependencies: Layer.server + ["CProcess", "CVersion", Layer.argumentParser],
+            swiftSettings: Compile.swift),
 
         // kmsctl.
-        .target(
-            name: "CommandSupport", dependencies: Layer.base + ["CProcess", "KMSChains", Layer.argumentParser],
+        .source(
+            "CommandSupport", in: .kmsctl, dependencies: Layer.base + ["CProcess", "KMSChains", Layer.argumentParser],
             swiftSettings: Compile.swift),
-        .target(name: "KMSAdmin", dependencies: Layer.commands + ["CLibSSL"], swiftSettings: Compile.withoutFoundation),
-        .target(name: "KMSAgents", dependencies: Layer.admin, swiftSettings: Compile.withoutFoundation),
-        .target(name: "KMSNginx", dependencies: Layer.admin, swiftSettings: Compile.withoutFoundation),
-        .target(name: "KMSSites", dependencies: Layer.admin + ["KMSNginx"], swiftSettings: Compile.withoutFoundation),
-        .target(name: "KMSDoctor", dependencies: Layer.sites, swiftSettings: Compile.withoutFoundation),
-        .executableTarget(
-            name: "kmsctl", dependencies: Layer.sites + ["CVersion", "KMSAgents", "KMSDoctor"],
-            swiftSettings: Compile.withoutFoundation, linkerSettings: Link.program),
+        .source(
+            "KMSAdmin", in: .kmsctl, dependencies: Layer.commands + ["CLibSSL"],
+            swiftSettings: Compile.withoutFoundation),
+        .source("KMSAgents", in: .kmsctl, dependencies: Layer.admin, swiftSettings: Compile.withoutFoundation),
+        .source("KMSNginx", in: .kmsctl, dependencies: Layer.admin, swiftSettings: Compile.withoutFoundation),
+        .source(
+            "KMSSites", in: .kmsctl, dependencies: Layer.admin + ["KMSNginx"], swiftSettings: Compile.withoutFoundation),
+        .source("KMSDoctor", in: .kmsctl, dependencies: Layer.sites, swiftSettings: Compile.withoutFoundation),
+        .program(
+            "kmsctl", in: .kmsctl, dependencies: Layer.sites + ["CVersion", "KMSAgents", "KMSDoctor"],
+            swiftSettings: Compile.withoutFoundation),
 
         // Unit tests. The tests with real programs are in Tests/Integration.
         .target(name: "TestTiers", path: "Tests/TestTiers", swiftSettings: Compile.tests),
@@ -234,7 +240,7 @@ enum Link {
 
     /// The provider is C alone, so it takes nothing from Swift's start files and archives.
     static let provider: [LinkerSetting] =
-        library(exports: "Sources/OpenSSLProvider/exports.map") + [
+        library(exports: "Sources/Provider/OpenSSLProvider/exports.map") + [
             .linkedLibrary("crypto"), .unsafeFlags(["-nostartfiles"]),
         ]
 
@@ -275,7 +281,35 @@ enum Link {
     }
 }
 
+/// The folders of `Sources` that have Swift targets: the products, and the layers below them.
+enum Folder: String {
+    case pkcs11 = "PKCS11"
+    case provider = "Provider"
+    case kmsctl, kmsd
+    case client = "Client"
+    case shared = "Shared"
+
+    func path(of target: String) -> String { "Sources/\(rawValue)/\(target)" }
+}
+
 extension Target {
+    static func source(
+        _ name: String, in folder: Folder, dependencies: [Dependency] = [], exclude: [String] = [],
+        cSettings: [CSetting]? = nil, swiftSettings: [SwiftSetting]? = nil, linkerSettings: [LinkerSetting]? = nil
+    ) -> Target {
+        .target(
+            name: name, dependencies: dependencies, path: folder.path(of: name), exclude: exclude, cSettings: cSettings,
+            swiftSettings: swiftSettings, linkerSettings: linkerSettings)
+    }
+
+    static func program(_ name: String, in folder: Folder, dependencies: [Dependency], swiftSettings: [SwiftSetting])
+        -> Target
+    {
+        .executableTarget(
+            name: name, dependencies: dependencies, path: folder.path(of: name), swiftSettings: swiftSettings,
+            linkerSettings: Link.program)
+    }
+
     static func headers(_ name: String, apt: [String], pkgConfig: String? = nil) -> Target {
         .systemLibrary(name: name, path: "Sources/System/\(name)", pkgConfig: pkgConfig, providers: [.apt(apt)])
     }

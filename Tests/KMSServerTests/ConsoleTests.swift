@@ -8,7 +8,7 @@ import Testing
 struct ConsoleTests {
     private static var folder: URL {
         URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
-            .appending(path: "Sources/CConsole/Files")
+            .appending(path: "Sources/kmsd/CConsole/Files")
     }
 
     /// Below the folder, without what is there for the type check alone.

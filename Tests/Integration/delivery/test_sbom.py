@@ -52,7 +52,7 @@ def test_nothing_is_missing(about, binaries, root):
     targets = set(re.findall(r"\nLOAD .*/(\w+)\.build/.*\.c\w*\.o", link_map))
     merged = [file.stem for file in binary.parent.glob("*.o") if f"LOAD {file}" in link_map]
     targets |= {name for name in merged if not binary.with_name(f"{name}.swiftmodule").exists()}
-    own = {folder.name for pattern in ("Sources/*", "Sources/System/*") for folder in root.glob(pattern)}
+    own = {folder.name for folder in root.glob("Sources/*/*")} | {"NginxModule"}
     assert targets and all(re.fullmatch(REVIEWED, name) for name in targets - own)
 
 

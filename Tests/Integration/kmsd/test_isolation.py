@@ -270,7 +270,7 @@ OTHERS = {
 def routes_of_the_server(root: Path) -> set[str]:
     """As the controllers register them."""
     found = set()
-    for path in (root / "Sources/KMSServer").rglob("*.swift"):
+    for path in (root / "Sources/kmsd/KMSServer").rglob("*.swift"):
         source = path.read_text()
         found |= {f"{method.upper()} {route}" for method, route in re.findall(
             r'\b(?:on|open)\(\s*\.(\w+),\s*"(/crypto/v1/?[^"]*)"', source

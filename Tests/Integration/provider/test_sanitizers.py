@@ -15,7 +15,7 @@ from processes import output_of, run
 
 pytestmark = pytest.mark.slow
 
-SOURCES = Path(__file__).resolve().parents[3] / "Sources/OpenSSLProvider/References"
+SOURCES = Path(__file__).resolve().parents[3] / "Sources/Provider/OpenSSLProvider/References"
 SECONDS = int(os.environ.get("FUZZ_SECONDS", "5"))
 
 

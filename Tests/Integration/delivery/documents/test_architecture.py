@@ -10,6 +10,12 @@ DEPENDENCIES = {
     target: re.findall(r"`(\w+)`", uses)
     for target, uses in re.findall(r"^\| `(\w+)` \| [^|]+ \|([^|]*)\|$", PAGE, re.MULTILINE)
 }
+TARGETS = {folder.name: folder for folder in SOURCES.glob("*/*") if folder.is_dir()}
+# The folders of Sources that each may use, as the page's tree has them.
+USES = {
+    name: set(re.findall(r"\w+", uses)) & {folder.name for folder in SOURCES.iterdir()}
+    for name, uses in re.findall(r"(?m)^  (\w+)/ .{44}(.*)$", PAGE)
+}
 
 
 def below(target):
@@ -17,7 +23,7 @@ def below(target):
 
 
 def swift_files(target):
-    return [file.read_text() for file in (SOURCES / target).rglob("*.swift")]
+    return [file.read_text() for file in TARGETS[target].rglob("*.swift")]
 
 
 def imports(target):
@@ -25,15 +31,34 @@ def imports(target):
 
 
 def test_the_page_names_every_folder():
-    folders = {folder.name for folder in (*SOURCES.iterdir(), *SOURCES.glob("System/*"))}
-    assert {name for name in folders if f"`{name}`" not in PAGE} == set()
-    assert {name for name in folders if swift_files(name)} == set(DEPENDENCIES)
+    assert set(USES) == {folder.name for folder in SOURCES.iterdir()}
+    assert {name for name in TARGETS if f"`{name}`" not in PAGE} == set()
+    assert {name for name in TARGETS if swift_files(name)} == set(DEPENDENCIES)
 
 
 def test_its_paths_exist():
     paths = re.findall(r"`(\w+/[\w/+.]+)`", PAGE)
     assert len(paths) > 20
-    assert [path for path in paths if not (SOURCES / path).exists() and not (ROOT / path).exists()] == []
+    starts = [ROOT, SOURCES, *SOURCES.iterdir()]
+    assert [path for path in paths if not any((start / path).exists() for start in starts)] == []
+
+
+def folders_used_by(file) -> set[str]:
+    text = file.read_text()
+    if file.suffix == ".swift":
+        names = re.findall(r"(?m)^(?:\w+ )?import (\w+)", text)
+        return {TARGETS[name].parent.name for name in names if name in TARGETS}
+    headers = [(file.parent / path).resolve() for path in re.findall(r'#include "(\.\./[^"]+)"', text)]
+    assert [header for header in headers if not header.exists()] == []
+    return {header.relative_to(SOURCES).parts[0] for header in headers if header.is_relative_to(SOURCES)}
+
+
+def test_imports_and_includes_only_point_down():
+    for name, allowed in USES.items():
+        files = [file for file in (SOURCES / name).rglob("*") if file.suffix in (".swift", ".c", ".h")]
+        assert {file.name for file in files if folders_used_by(file) - allowed - {name}} == set(), name
+        # The tree lists a folder before those that it uses.
+        assert all(list(USES).index(name) < list(USES).index(used) for used in allowed), name
 
 
 def test_imports_follow_the_arrows():

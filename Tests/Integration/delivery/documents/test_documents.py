@@ -75,7 +75,7 @@ def test_settings_of_kmsd(binaries):
 
 
 def test_the_states_of_a_site():
-    source = (ROOT / "Sources/KMSFleet/Health/FindingKind.swift").read_text().partition("// This machine.")[0]
+    source = (ROOT / "Sources/Shared/KMSFleet/Health/FindingKind.swift").read_text().partition("// This machine.")[0]
     states = {text or name for name, text in re.findall(r'(?m)^    case (\w+)(?: = "(.+)")?$', source)}
     assert {name for row in rows(FOLDER / "status.md", "state") for name in row[0].split(", ")} == states - {
         "unrenewed",

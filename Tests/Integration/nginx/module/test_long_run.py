@@ -199,7 +199,7 @@ def run_briefly(nginx, relays, contexts, **options):
 def test_address_sanitizer(nginx, relays, contexts, root, tmp_path):
     """Module and provider are instrumented. The sanitizer also sees when NGINX frees the pool of a connection."""
     flags = ["-g", "-fsanitize=address,undefined", "-fno-sanitize-recover=undefined"]
-    sources = root / "Sources/OpenSSLProvider"
+    sources = root / "Sources/Provider/OpenSSLProvider"
     library = ["-std=gnu17", "-fPIC", "-shared", "-Wl,-Bsymbolic,-z,nodelete", f"-I{sources}/include"]
     run("cc", *flags, *library, "-o", nginx.provider, *sources.rglob("*.c"), "-lcrypto", timeout=300)
     # The script then finds the headers that `make nginx-module` has unpacked.

@@ -18,7 +18,7 @@ MESSAGE = "the OpenSSL provider cannot cancel signatures"
 @pytest.fixture(scope="module")
 def older_provider(root, tmp_path_factory):
     """It ignores the status of a job, as the released providers do with each status of this module."""
-    library, sources = tmp_path_factory.mktemp("older") / "kms.so", root / "Sources/OpenSSLProvider"
+    library, sources = tmp_path_factory.mktemp("older") / "kms.so", root / "Sources/Provider/OpenSSLProvider"
     flags = ["-fPIC", "-shared", "-Wl,-z,nodelete,-Bsymbolic,--wrap=ASYNC_WAIT_CTX_get_status", f"-I{sources}/include"]
     no_status = b"int __wrap_ASYNC_WAIT_CTX_get_status(void *context) { return 0; }"
     run("cc", *flags, "-o", library, *sources.rglob("*.c"), "-x", "c", "-", "-lcrypto", input=no_status, timeout=300)

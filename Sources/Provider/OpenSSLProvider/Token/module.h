@@ -2,8 +2,8 @@
 #ifndef KMS_MODULE_H
 #define KMS_MODULE_H
 
-#include "../../../Include/kms_loading.h"
-#include "../../../Include/kms_tasks.h"
+#include "../../../../Include/kms_loading.h"
+#include "../../../../Include/kms_tasks.h"
 #include "../provider.h"
 
 /*

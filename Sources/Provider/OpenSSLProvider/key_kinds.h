@@ -4,7 +4,7 @@
 
 #include <openssl/core.h>
 
-#include "../../Include/pkcs11.h"
+#include "../../../Include/pkcs11.h"
 
 /*
  * Every kind of key, as KIND(constant, fields of its description). The lists of algorithms, the key managers and the

@@ -2,7 +2,7 @@
 #ifndef KMS_OBSERVER_H
 #define KMS_OBSERVER_H
 
-#include "../../NginxModule/kms_key_observer.h"
+#include "../../../NginxModule/kms_key_observer.h"
 #include "token_status.h"
 
 extern const struct kms_key_observation key_observation;

@@ -2,7 +2,7 @@
 #ifndef KMS_TOKEN_STATUS_H
 #define KMS_TOKEN_STATUS_H
 
-#include "../../../Include/pkcs11.h"
+#include "../../../../Include/pkcs11.h"
 #include "../References/key_name.h"
 #include "../provider.h"
 

@@ -2,7 +2,7 @@
 #ifndef KMS_PAUSED_JOB_H
 #define KMS_PAUSED_JOB_H
 
-#include "../../NginxModule/kms_job_status.h"
+#include "../../../NginxModule/kms_job_status.h"
 #include "signing.h"
 
 /*
