@@ -194,6 +194,8 @@ def plan(configuration: Configuration, site: dict[str, Any], notes: list[str]) -
         "http_names": names["80"],
         "https_names": names["443"],
         "certificates": certificates,
+        # Without an IPv6 address that other blocks have, its clients would get one of those blocks.
+        "addresses": sorted({address for server in others for address in listeners(server)}),
         "previous": previous,
     }
 
