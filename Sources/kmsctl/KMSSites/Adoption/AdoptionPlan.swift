@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
-import ArgumentParser
 import CommandSupport
 import FortanixAPI
 import KMSAdmin
@@ -9,33 +8,6 @@ import KMSModel
 import KMSNginx
 import KMSSupport
 import OpenSSLCrypto
-
-/// The operator's choices for `kmsctl nginx adopt`.
-package struct AdoptionOptions {
-    package var sites: [String] = []
-    package var exceptions: [String] = []
-    package var acceptsLoss: Bool = false
-    package var acceptsNoRenewal: Bool = false
-    /// Released scripts repeat an adoption, so an engine's line changes only on request.
-    package var takesEngineKeys: Bool = false
-    package var checksSELinux: Bool = true
-    package var email: String?
-    package var acmeServer: String?
-    package var httpPort: UInt16 = 80
-    package var legoOptions: [String] = []
-    package var stateDirectory: String = RenewalState.defaultDirectory
-    package var usesTimer: Bool = true
-    /// The folder in which another server publishes its chain files. Nil keeps the saved one, and empty removes it.
-    package var chainURL: String?
-
-    package init() {}
-
-    package static var missingEmail: any Error {
-        ValidationError(
-            "Renewal needs --acme-email. Otherwise omit --acme-server, --http-port, --state and lego's options."
-                + " In a group with a renewer, adopt takes only --acme-server, and `kmsctl renewer setup` the others.")
-    }
-}
 
 /// Decides from local files and published chains which sites are adopted, and how they renew. It changes nothing.
 struct AdoptionPlan {
@@ -68,6 +40,12 @@ struct AdoptionPlan {
     private var lostFiles: Set<String> = []
     /// The sites that `--except` names.
     private(set) var excepted: [String] = []
+
+    /// The sites that this server renews by itself.
+    var renewed: [SiteList.Entry] { items.map(\.site).filter { $0.renewal != nil } }
+    var byRenewer: [Item] { items.filter(\.renewal.isByRenewer) }
+    /// The sites whose certificates another machine obtains.
+    var followers: [Item] { items.filter(\.renewal.isElsewhere) }
 
     private let nginx: LocalNginx
     private let options: AdoptionOptions

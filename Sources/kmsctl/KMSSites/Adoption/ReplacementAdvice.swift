@@ -7,61 +7,86 @@ import KMSModel
 import KMSNginx
 
 /// How to replace the keys that an adoption has taken from a disk, with the KMS in use.
-struct ReplacementAdvice {
-    let items: [AdoptionPlan.Item]
-    let nginx: LocalNginx
-    let hasRenewer: Bool
-    let rotatesKeys: Bool
-    /// The keys whose chain the KMS has refused, so that `site` commands find no site.
-    let unstored: Set<String>
+enum ReplacementAdvice {
+    /// `site rotate` replaces the keys of a group's sites. These are examples of each kind of site.
+    case inGroup(renewedKey: String?, boughtKey: String?)
+    /// The KMS adds a version to the key. The first site is the example for the other keys.
+    case rotation(SiteList.Entry, otherKeys: [String])
+    /// The KMS cannot rotate a key, so the site moves to a new one.
+    case move(AdoptionPlan.Item, newKey: String, otherKeys: [String])
 
-    var lines: [String] {
-        // The server that publishes a chain replaces its key.
-        let fromDisk: [AdoptionPlan.Item] = items.filter { item in
-            item.followed == nil && item.site.chainURL == nil && item.members.contains { $0.pair.key.content != nil }
+    /// Returns nil if no key needs to be replaced from here.
+    ///
+    /// - Parameter unstored: the keys whose chain the KMS has refused, so that `site` commands find no site.
+    init?(for items: [AdoptionPlan.Item], hasRenewer: Bool, rotatesKeys: Bool, unstored: Set<String>, today: Timestamp)
+    {
+        let fromDisk = items.filter(\.keepsKeyFromDisk)
+        let stored = fromDisk.filter {
+            $0.site.record != nil && $0.hasOneCertificate && !unstored.contains($0.site.key)
         }
-        let stored: [AdoptionPlan.Item] = fromDisk.filter {
-            hasRenewer && $0.site.record != nil && $0.hasOneCertificate && !unstored.contains($0.site.key)
+        if hasRenewer, !stored.isEmpty {
+            let sites = stored.map(\.site)
+            self = .inGroup(
+                renewedKey: sites.first(where: \.isRenewedByGroup)?.key,
+                boughtKey: sites.first { !$0.isRenewedByGroup }?.key)
+            return
         }
-        guard stored.isEmpty else { return inGroup(stored.map(\.site)) }
-        guard let item = fromDisk.first(where: { $0.site.renewal != nil }) ?? fromDisk.first else { return [] }
-        let (command, next): (String, [String]) = rotatesKeys ? rotation(of: item.site) : move(of: item)
-        let others: [String] = fromDisk.map(\.site.key).unique.filter { $0 != item.site.key }
-        let first: String =
-            "Next, replace each key, because it has been on a disk. As the administrator, run: \(command)"
-        return [first]
-            + (next + (others.isEmpty ? [] : ["Repeat that for \(Output.firstFew(others))."])).map { "  " + $0 }
+        guard let example = fromDisk.first(where: { $0.site.renewal != nil }) ?? fromDisk.first else { return nil }
+        let otherKeys = fromDisk.map(\.site.key).unique.filter { $0 != example.site.key }
+        if rotatesKeys {
+            self = .rotation(example.site, otherKeys: otherKeys)
+        } else {
+            self = .move(example, newKey: "\(example.site.key)-\(today.description.prefix(8))", otherKeys: otherKeys)
+        }
+    }
+}
+
+extension AdoptionPlan.Item {
+    /// Whether the site goes on with a key that was in a file here. The server that publishes a chain replaces its key.
+    fileprivate var keepsKeyFromDisk: Bool {
+        followed == nil && site.chainURL == nil && members.contains { $0.pair.key.content != nil }
+    }
+}
+
+// MARK: Sentences
+
+extension ReplacementAdvice {
+    /// - Parameter nginxOption: what a command needs to select this NGINX.
+    func lines(nginxOption: String) -> [String] {
+        switch self {
+        case .inGroup(let renewedKey, let boughtKey):
+            var lines = ["Next, when all servers are adopted, replace each key, because it has been on a disk."]
+            if let key = renewedKey { lines.append("  On the renewer: kmsctl site rotate \(key.shellWord)") }
+            if let key = boughtKey {
+                lines.append(
+                    "  Without ACME, as the administrator: kmsctl site rotate \(key.shellWord) --csr \((key + ".csr").shellWord)"
+                )
+            }
+            return lines
+        case .rotation(let site, let otherKeys):
+            let next =
+                site.renewal == nil
+                ? "Then see \"Use a bought certificate\" in nginx.md." : "The next sync then obtains its certificate."
+            return Self.lines("kmsctl key rotate \(site.key.shellWord)", then: [next], otherKeys)
+        case .move(let item, let newKey, let otherKeys):
+            let command = "kmsctl key generate \(newKey.shellWord) \(Self.typeOptions(of: item.key))"
+            return Self.lines(command, then: Self.steps(moving: item, to: newKey, nginxOption), otherKeys)
+        }
     }
 
-    private func inGroup(_ sites: [SiteList.Entry]) -> [String] {
-        let renewed: String? = sites.first(where: \.isRenewedByGroup).map {
-            "  On the renewer: kmsctl site rotate \($0.key.shellWord)"
-        }
-        let bought: String? = sites.first { !$0.isRenewedByGroup }.map {
-            "  Without ACME, as the administrator: kmsctl site rotate \($0.key.shellWord) --csr \(($0.key + ".csr").shellWord)"
-        }
-        return ["Next, when all servers are adopted, replace each key, because it has been on a disk."]
-            + [renewed, bought].compactMap(\.self)
+    private static func lines(_ command: String, then steps: [String], _ otherKeys: [String]) -> [String] {
+        var lines = ["Next, replace each key, because it has been on a disk. As the administrator, run: \(command)"]
+        lines += steps.map { "  " + $0 }
+        if !otherKeys.isEmpty { lines.append("  Repeat that for \(Output.firstFew(otherKeys)).") }
+        return lines
     }
 
-    private func rotation(of site: SiteList.Entry) -> (String, [String]) {
-        let next: String =
-            site.renewal == nil
-            ? "Then see \"Use a bought certificate\" in nginx.md." : "The next sync then obtains its certificate."
-        return ("kmsctl key rotate \(site.key.shellWord)", [next])
-    }
-
-    private func move(of item: AdoptionPlan.Item) -> (String, [String]) {
-        let site: SiteList.Entry = item.site
-        let name: String = "\(site.key)-\(Timestamp.now.description.prefix(8))"
-        let command: String = "kmsctl key generate \(name.shellWord) \(Self.typeOptions(of: item.key))"
-        guard item.isCombined else {
-            return (command, ["Then obtain its certificates, and follow manual-setup.md."])
-        }
-        let request: [String] =
-            site.renewal == nil ? [KeyMove.requestAdvice(key: name, names: item.chain.names, edits: site.edits)] : []
-        let sync: String = "kmsctl nginx sync --site \(site.name.shellWord) --key \(name.shellWord)\(nginx.option)"
-        return (command, request + ["Then run here: \(sync)"])
+    private static func steps(moving item: AdoptionPlan.Item, to key: String, _ nginxOption: String) -> [String] {
+        guard item.isCombined else { return ["Then obtain its certificates, and follow manual-setup.md."] }
+        let site = item.site
+        let sync = "Then run here: kmsctl nginx sync --site \(site.name.shellWord) --key \(key.shellWord)\(nginxOption)"
+        guard site.renewal == nil else { return [sync] }
+        return [KeyMove.requestAdvice(key: key, names: item.chain.names, edits: site.edits), sync]
     }
 
     private static func typeOptions(of key: Sobject?) -> String {
