@@ -4,18 +4,16 @@ internal import KMSModel
 internal import KMSSupport
 internal import OpenSSLCrypto
 
-// Wrapping and unwrapping in this process: with the keys of a session, and with OAEP of two hashes, which no KMS does.
+// The module wraps and unwraps a key itself if the KMS cannot: for a session key, and for OAEP with two different hashes.
 extension Token {
-    /// With the public half of a key of the KMS. The value of a key that is kept there must be one that may be read.
+    /// Encrypts the subject with the public key of a key in the KMS.
     func wrapHere(_ subject: Object, _ wrapping: Object, _ cipher: Cipher) throws(CKError) -> Ciphertext {
         guard case .rsa(let padding, let label) = cipher, let facts = wrapping.key else {
             throw CKError(CKR_MECHANISM_INVALID)
         }
-        if subject.keyID.kind != .local {
-            guard case .exported = subject.attributes[CKA_VALUE] else {
-                Log.error("C_WrapKey of \"\(subject.title)\", which only the KMS may read: \(cipher.reason)")
-                throw CKError(CKR_MECHANISM_PARAM_INVALID)
-            }
+        guard subject.hasReadableValue else {
+            Log.error("C_WrapKey of \"\(subject.title)\", which only the KMS may read: \(cipher.reason)")
+            throw CKError(CKR_MECHANISM_PARAM_INVALID)
         }
         let value = try value(of: subject)
         let publicKey = try KeyInUse(object: wrapping, facts: facts, token: self).publicKey()
@@ -24,7 +22,8 @@ extension Token {
         }
     }
 
-    /// Of keys of the KMS only with those that may decrypt: with them the host could read the value anyway.
+    /// The unwrapped value passes through this process. So a key in the KMS must permit decryption, with which the program
+    /// could read that value anyway.
     func unwrapHere(
         _ ciphertext: Ciphertext, _ cipher: Cipher, _ key: KeyInUse, _ draft: ObjectDraft, _ owner: ObjectOwner
     ) throws(CKError) -> [Object] {
@@ -41,7 +40,9 @@ extension Token {
         return try place(value, draft, "C_UnwrapKey", owner, invalid: CKR_WRAPPED_KEY_INVALID)
     }
 
-    /// Makes a key of a value that this process has: a session's own, or one of the token.
+    /// Creates a session key or a token key from a value that this process has.
+    ///
+    /// - Parameter invalid: the error for a value that is no key of the template's type.
     func place(
         _ value: Secret, _ draft: ObjectDraft, _ function: String, _ owner: ObjectOwner, invalid: CK_RV,
         _ change: (inout KeySpecification) -> Void = { _ in }
@@ -50,23 +51,39 @@ extension Token {
         change(&specification)
         var value = value
         if draft.objectClass == CKO_PRIVATE_KEY {
-            let key = try CKError.failing(invalid) { () throws(CryptoError) in
-                try PrivateKey(der: value, in: context)
-            }
-            guard key.kind.keyType == draft.subtype else { throw CKError(invalid) }
+            let key = try privateKey(value, for: draft, invalid: invalid)
             specification.bits = key.kind.bits
             specification.curve = key.kind.curve
             value = try CKError.failing { () throws(CryptoError) in try key.der() }
         } else {
-            guard let subtype = draft.subtype, let type = SecretKeyType.of(subtype),
-                type.accepts(length: value.count)
-            else { throw CKError(invalid) }
-            guard draft.accepts(bits: value.count * 8) else { throw CKError(CKR_TEMPLATE_INCONSISTENT) }
-            specification.bits = value.count * 8
+            specification.bits = try bits(ofSecretKey: value, for: draft, invalid: invalid)
         }
         return try make(function, [draft], specification, by: owner, on: .local) {
             (backend, specification, deadline) throws(BackendError) in
             try backend.importKey(specification, value: value, deadline: deadline)
         }
+    }
+
+    private func privateKey(_ value: Secret, for draft: ObjectDraft, invalid: CK_RV) throws(CKError) -> PrivateKey {
+        let key = try CKError.failing(invalid) { () throws(CryptoError) in try PrivateKey(der: value, in: context) }
+        guard key.kind.keyType == draft.subtype else { throw CKError(invalid) }
+        return key
+    }
+
+    private func bits(ofSecretKey value: Secret, for draft: ObjectDraft, invalid: CK_RV) throws(CKError) -> Int {
+        guard let type = draft.subtype.flatMap(SecretKeyType.of), type.accepts(length: value.count) else {
+            throw CKError(invalid)
+        }
+        let bits = value.count * 8
+        guard draft.accepts(bits: bits) else { throw CKError(CKR_TEMPLATE_INCONSISTENT) }
+        return bits
+    }
+}
+
+extension Object {
+    /// Whether this process has the key's value, or the KMS would export it.
+    fileprivate var hasReadableValue: Bool {
+        if case .exported = attributes[CKA_VALUE] { return true }
+        return keyID.kind == .local
     }
 }

@@ -29,9 +29,7 @@ package final class Renewal {
             guard !allowsDowngrade, !dropsNames, !names.isEmpty, current?.isPlaceholder != true,
                 let dropped = current?.names.notCovered(by: names), !dropped.isEmpty
             else { return nil }
-            return CommandFailure(
-                .issuance, "--domain lacks \(dropped.text), which the current certificate has", cause: .invalidRequest,
-                remedy: "Omit --domain to keep the names. To remove a name, add --force and --allow-downgrade.")
+            return RenewalWording.droppedNames(dropped)
         }
     }
 
@@ -65,7 +63,7 @@ package final class Renewal {
     package private(set) var current: CertificateChain?
     var names: [AlternativeName] { options.names }
 
-    private static var clockRemedy: String { "Synchronize the clock with NTP (timedatectl set-ntp true)." }
+    private var wording: RenewalWording { RenewalWording(key: keyName, immediateOrder: job.immediateOrder) }
 
     package init(_ job: RenewalJob, _ options: Options = Options()) {
         self.job = job
@@ -102,32 +100,40 @@ package final class Renewal {
         if let current { record.heldUntil = record.endOfHold(of: current, now: rules.now) }
         let isDue = try need().isOrder
         if isDue {
-            var advised: [Int64] = []
-            if let suggested = record.suggestedTime, suggested <= rules.now {
-                advised = record.advisedOrders.suffix(1) + [rules.now]
-            }
+            let advisedOrders = advisedOrdersWithThisOne
             try renew(key)
-            record.advisedOrders = advised
+            record.advisedOrders = advisedOrders
         } else if let failure = droppedNames {
             Output.note("warning: the next renewal will fail. \(failure.sentence)")
         }
+        try recordSuccess(hasOrdered: isDue, key)
+        step = .check
+        // Retirement uses this machine's clock.
+        let hasUsableClock = abs(rules.clockCorrection) < 86_400
+        if options.rotatesKey, store.chainFile == nil, hasUsableClock { try retireOldKeys() }
+        return isDue
+    }
+
+    /// The times of the last two orders, if the CA has asked for this one. Otherwise the count begins again.
+    private var advisedOrdersWithThisOne: [Int64] {
+        guard let suggested = record.suggestedTime, suggested <= rules.now else { return [] }
+        return record.advisedOrders.suffix(1) + [rules.now]
+    }
+
+    private func recordSuccess(hasOrdered: Bool, _ key: Sobject) throws {
         record.backoff = OrderBackoff()
         record.waitingSince = nil
-        if isDue || record.hasFailure {
+        if hasOrdered || record.hasFailure {
             var result = try job.lastResult(in: record, for: names)
-            if isDue { result.passOrder(validation, at: rules.now) } else { result.passCheck() }
+            if hasOrdered { result.passOrder(validation, at: rules.now) } else { result.passCheck() }
             record.lastResult = result
         }
         if job.recordsChecks {
             // The order can have rotated the key.
-            let newest = try isDue ? current?.publicKeyDigest : key.publicKeyDigest()
+            let newest = try hasOrdered ? current?.publicKeyDigest : key.publicKeyDigest()
             record.checked = RenewalState.Check(time: job.rules.now, publicKey: newest ?? "")
         }
         try state.write(record)
-        step = .check
-        // Retirement uses this machine's clock.
-        if options.rotatesKey, store.chainFile == nil, abs(rules.clockCorrection) < 86_400 { try retireOldKeys() }
-        return isDue
     }
 
     /// Orders a certificate and judges it. It rotates, stores and records nothing. The caller holds the state's lock.
@@ -146,10 +152,7 @@ package final class Renewal {
             var chain = try state.withScratchDirectory { try order(request, in: $0) }
             // A test gives up its validations only after its order.
             if validation == .reused { chain = try state.withScratchDirectory { try order(request, in: $0) } }
-            if validation == .reused {
-                Output.note(
-                    "warning: the CA issued a certificate for \(names.text) without challenges, so these are untested")
-            }
+            if validation == .reused { Output.note(wording.untested(names)) }
             return TestResult(
                 chain: chain, server: acme.server, downgrade: try checked(chain).downgrade, validation: validation)
         }
@@ -170,48 +173,47 @@ package final class Renewal {
     /// Reads key, chain and names, and sets the clock by the CA's.
     private func begin() throws -> Sobject {
         try store.checkWritable()
-        let result = try withKMS { kms -> Sobject in
-            guard !options.rotatesKey || store.chainFile == nil || kms.hasVersionIDs else {
-                throw CommandFailure(
-                    .input, "--new-key with --chain-file needs Azure or Google", remedy: "Omit one of them.")
-            }
-            current = try store.read(keyName, kms)
-            try kms.requireSigningLogin()
-            let key = try kms.signingKey(keyName)
-            if store.chainFile == nil { try kms.checkRenewable(key: keyName, rotates: options.rotatesKey) }
-            if let file = store.chainFile, let current, options.names.isEmpty,
-                try kms.version(ofKey: keyName, for: current) == nil
-            {
-                throw CommandFailure(
-                    .input, "\(file) has a certificate of another key, for \(current.names.text)",
-                    remedy:
-                        "Check the key's name and the file. To replace that certificate, specify its names with --domain."
-                )
-            }
-            if options.names.isEmpty {
-                options.names = try (current ?? store.history(keyName, kms).first).map(nextNames) ?? []
-            }
-            keys.newest = key.publicKeyInfo
-            keys.canSign[keys.newest ?? []] = true
-            if let current, current.publicKeyInfo != keys.newest {
-                history = try store.history(keyName, kms)
-                keys.canSign[current.publicKeyInfo] = try kms.version(ofKey: keyName, for: current)?.canSign
-            }
+        let key = try withKMS { kms in
+            let key = try readKeyAndChain(kms)
+            if options.names.isEmpty { options.names = try storedNames(kms) }
+            try readVersions(newest: key, kms)
             return key
         }
-        guard !options.names.isEmpty else {
-            throw CommandFailure(
-                .input, "\"\(keyName)\" has no certificate to take the names from", remedy: "Specify --domain.")
-        }
+        guard !options.names.isEmpty else { throw wording.lackOfNames }
         advice = acme.advice(on: current)
-        // The Date header is rounded down, and older than its arrival.
-        if let offset = advice.clockOffset { rules.clockCorrection = offset + 2 }
-        if let offset = advice.clockOffset, abs(offset) > 60 {
-            Output.note(
-                "this machine's clock is \(Output.duration(seconds: abs(offset))) \(offset < 0 ? "ahead of" : "behind")"
-                    + " the CA's, so the CA's is used. \(Self.clockRemedy)")
+        if let offset = advice.clockOffset {
+            // The Date header is rounded down, and older than its arrival.
+            rules.clockCorrection = offset + 2
+            if abs(offset) > 60 { Output.note(wording.clockDiffers(by: offset)) }
         }
-        return result
+        return key
+    }
+
+    private func readKeyAndChain(_ kms: any KeyManager) throws -> Sobject {
+        let hasChainFile = store.chainFile != nil
+        if options.rotatesKey, hasChainFile, !kms.hasVersionIDs { throw wording.rotationWithChainFile }
+        current = try store.read(keyName, kms)
+        try kms.requireSigningLogin()
+        let key = try kms.signingKey(keyName)
+        if !hasChainFile { try kms.checkRenewable(key: keyName, rotates: options.rotatesKey) }
+        return key
+    }
+
+    /// The names of the current certificate, or else of the last one. A mistyped file must not lend its names to this key.
+    private func storedNames(_ kms: any KeyManager) throws -> [AlternativeName] {
+        if let file = store.chainFile, let current, try kms.version(ofKey: keyName, for: current) == nil {
+            throw wording.otherKeysChain(current, in: file)
+        }
+        guard let chain = try current ?? store.history(keyName, kms).first else { return [] }
+        return try nextNames(after: chain)
+    }
+
+    private func readVersions(newest: Sobject, _ kms: any KeyManager) throws {
+        keys.newest = newest.publicKeyInfo
+        keys.canSign[keys.newest ?? []] = true
+        guard let current, current.publicKeyInfo != keys.newest else { return }
+        history = try store.history(keyName, kms)
+        keys.canSign[current.publicKeyInfo] = try kms.version(ofKey: keyName, for: current)?.canSign
     }
 
     /// A new name that the CA refuses must not let the certificate of the other names expire.
@@ -223,7 +225,9 @@ package final class Renewal {
 
     /// A certificate from elsewhere, such as an imported one, is taken for one of the configured CA.
     private func adoptCurrent() {
-        (record.certificate, record.server, record.suggestedTime) = (current?.fingerprint, acme.server, nil)
+        record.certificate = current?.fingerprint
+        record.server = acme.server
+        record.suggestedTime = nil
         record.advisedOrders = []
         record.heldUntil = nil
         record.checked = nil
@@ -248,18 +252,11 @@ package final class Renewal {
         let recent = record.advisedOrders.filter((rules.now - 86_400...rules.now + 3_600).contains)
         if recent.count == 2, due <= rules.now {
             due = min(recent[1] + 7 * 3_600, certificate.renewalTime)
-            if due > rules.now {
-                Output.note(
-                    "the CA asks for a third renewal within a day, which waits until \(Timestamp(seconds: due).rfc3339). To order now, \(job.immediateOrder)"
-                )
-            }
+            if due > rules.now { Output.note(wording.thirdRenewal(waitsUntil: due)) }
         }
-        guard due <= rules.now else { return due }
-        if advice.clockOffset == nil, let time = job.kmsTime(), time + 300 < due {
-            throw CommandFailure(
-                .input,
-                "nothing was ordered, because this machine's clock is \(Output.duration(seconds: rules.now - time)) ahead of the KMS's",
-                remedy: Self.clockRemedy)
+        let isClockUnverified = advice.clockOffset == nil
+        if due <= rules.now, isClockUnverified, let kmsTime = job.kmsTime(), kmsTime + 300 < due {
+            throw wording.clockIsAhead(by: rules.now - kmsTime)
         }
         return due
     }
@@ -270,7 +267,9 @@ package final class Renewal {
         if let failure = droppedNames { throw failure }
         let settings = try RenewalState.digest(acme.settings + options.names.map(\.text))
         if record.settings != settings {
-            (record.settings, record.lastOrder, record.backoff) = (settings, nil, OrderBackoff())
+            record.settings = settings
+            record.lastOrder = nil
+            record.backoff = OrderBackoff()
             record.waitingSince = nil
         }
         var key = key
@@ -301,25 +300,19 @@ package final class Renewal {
         if (try? admitted(chain)) != nil { return chain }
         // If an unverified clock rejected it from the start, it would reject the next one too.
         let due = try ServerCertificate(chain.certificates, rules: rules).renewalTime
-        let blamesClock = advice.clockOffset == nil && (due <= ordered || rules.now < chain.validity.lowerBound)
+        let wasNeverUsable = due <= ordered || rules.now < chain.validity.lowerBound
+        if advice.clockOffset == nil, wasNeverUsable { return chain }
         // Let's Encrypt issues five identical certificates a week.
         let lifetime = (current ?? chain).validity
         let wait = min(2 * 86_400, (lifetime.upperBound - lifetime.lowerBound) / 8)
-        return blamesClock || (rules.now - wait...rules.now + 3_600).contains(ordered) ? chain : nil
+        let isRecent = (rules.now - wait...rules.now + 3_600).contains(ordered)
+        return isRecent ? chain : nil
     }
 
     private func obtain(for key: inout Sobject) throws -> CertificateChain {
         try acme.checkReady()
         if !options.isForced {
-            if let pause = record.backoff.activePause(at: rules.now) { throw waiting(for: pause) }
-            let next = record.backoff.nextOrder(at: rules.now)
-            guard next <= rules.now else {
-                try state.write(record)
-                throw CommandFailure(
-                    .issuance,
-                    "several orders have failed, so the next one waits until \(Timestamp(seconds: next).rfc3339)",
-                    remedy: "Fix the cause that the earlier runs logged. To order now, \(job.immediateOrder).")
-            }
+            try waitAfterFailures()
             try waitForServers()
         }
         step = .order
@@ -346,6 +339,14 @@ package final class Renewal {
         }
     }
 
+    private func waitAfterFailures() throws {
+        if let pause = record.backoff.activePause(at: rules.now) { throw waiting(for: pause) }
+        let next = record.backoff.nextOrder(at: rules.now)
+        guard next > rules.now else { return }
+        try state.write(record)
+        throw wording.backoff(until: next)
+    }
+
     private func replacesImported(_ key: Sobject) throws -> Bool {
         guard let rule = job.keyRule else { return false }
         return try withKMS { try rule.replaces(key, names: options.names, current: current, rules: rules, $0) }
@@ -353,31 +354,27 @@ package final class Renewal {
 
     private func refuseCompromised(_ key: Sobject) throws {
         guard try state.isCompromised(publicKey: key.publicKeyDigest()) else { return }
-        throw CommandFailure(
-            .refused, "nothing was ordered, because the key \"\(keyName)\" was reported to the CA as compromised",
-            remedy: job.stolenKeyRemedy)
+        throw wording.compromisedKey(remedy: job.stolenKeyRemedy)
     }
 
     /// An order that the web servers cannot validate would only count against the CA's limits.
     private func waitForServers() throws {
         guard let (servers, seconds) = try job.serverWait(options.names.map(\.text), current) else { return }
-        let start: Int64 = record.waitingSince ?? rules.now
+        let start = record.waitingSince ?? rules.now
         record.waitingSince = start
         try state.write(record)
-        if (rules.now - seconds...rules.now + 60).contains(start) { throw ServersNotReady(servers: servers) }
+        let isStillWaiting = (rules.now - seconds...rules.now + 60).contains(start)
+        if isStillWaiting { throw ServersNotReady(servers: servers) }
     }
 
     private func waiting(for pause: OrderBackoff.Pause) -> CommandFailure {
-        let time = Timestamp(seconds: max(pause.end, record.backoff.nextOrder(at: rules.now))).rfc3339
-        return CommandFailure(
-            .issuance, "\(pause.reason), so the next order waits until \(time)", cause: .invalidRequest,
-            remedy: "The first run after that time orders again. To order now, \(job.immediateOrder).")
+        wording.pause(pause.reason, until: max(pause.end, record.backoff.nextOrder(at: rules.now)))
     }
 
     private func order(_ request: CSR, in directory: String) throws -> CertificateChain {
         validation = try acme.order(request.pem, for: options.names, in: directory)
         guard let chain = state.chains(in: directory).first(where: { $0.publicKeyInfo == request.publicKey }) else {
-            throw refusal("lego saved no certificate that matches the key")
+            throw wording.refusal(.otherKey)
         }
         return chain
     }
@@ -388,9 +385,7 @@ package final class Renewal {
         do {
             return try rules.admit(chain, replacing: current, allowsDowngrade: isIntended)
         } catch let failure as CommandFailure {
-            throw CommandFailure(
-                .issuance, failure.message, cause: .downgrade,
-                remedy: (failure.remedy ?? "") + " For a test, use --dry-run.")
+            throw wording.downgrade(failure)
         }
     }
 
@@ -398,23 +393,13 @@ package final class Renewal {
     private func checked(_ chain: CertificateChain) throws -> Replacement {
         var replacement = Replacement(of: current, by: chain, rules: rules)
         if options.dropsNames { replacement.usedNames = options.names }
-        if let flaw = replacement.flaw { throw refusal(flaw.message) }
+        if let flaw = replacement.flaw { throw wording.refusal(.flaw(flaw)) }
         let missing = Set(options.names).subtracting(chain.alternativeNames)
-        guard missing.isEmpty else {
-            throw refusal("it lacks a requested name: \(options.names.filter(missing.contains).text)")
-        }
+        guard missing.isEmpty else { throw wording.refusal(.missingNames(options.names.filter(missing.contains))) }
         guard try ServerCertificate(chain.certificates, rules: rules).untilRenewal > 0 else {
-            throw refusal("it is already due for renewal")
+            throw wording.refusal(.alreadyDue)
         }
         return replacement
-    }
-
-    private func refusal(_ reason: String) -> CommandFailure {
-        CommandFailure(
-            .issuance, "the new certificate was not stored: \(reason)",
-            remedy:
-                "Check the CA, lego's options and this machine's clock. To order another one now, \(job.immediateOrder)."
-        )
     }
 
     private func retireOldKeys() throws {
@@ -437,14 +422,8 @@ package final class Renewal {
         try job.connect().closing { kms in
             // The first response shows which node serves.
             let name = try kms.key(keyName).name
-            guard !kms.isAtFallbackNode else {
-                throw CommandFailure(
-                    .unreachable, "the first KMS endpoint is unreachable, and a renewal on a standby would be lost",
-                    remedy: "Try again later. If the nodes share their data, select one with --endpoint.")
-            }
-            guard name == keyName || store.chainFile != nil else {
-                throw CommandFailure(.input, "\"\(keyName)\" is not the key's name", remedy: "Use \(name ?? "it").")
-            }
+            guard !kms.isAtFallbackNode else { throw wording.standby }
+            guard name == keyName || store.chainFile != nil else { throw wording.otherName(name) }
             return try body(kms)
         }
     }
