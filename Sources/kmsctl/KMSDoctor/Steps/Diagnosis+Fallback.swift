@@ -6,6 +6,7 @@ import KMSBackend
 import KMSClient
 import KMSFleet
 import KMSModel
+import KMSSites
 import OpenSSLCrypto
 
 extension Diagnosis {
@@ -38,17 +39,13 @@ extension Diagnosis {
         guard served.contains(where: { $0.publicKey != nil }), canUse(fallback, of: slot) else { return }
         var seen: Set<[UInt8]> = []
         for case (let name, let file, let publicKey?) in served where seen.insert(publicKey).inserted {
+            let binding = listed.first { $0.publicKey == publicKey }?.binding
+            let key = SecondKMSCheck.ServedKey(name: name, publicKey: publicKey, binding: binding)
             let _: Void? = run(.fallback, slot: slot.label, subject: name) { () throws(CommandFailure) in
-                do {
-                    let copy = try fallback.testSignatures(
-                        ofKey: name, publicKey: publicKey, binding: listed.first { $0.publicKey == publicKey }?.binding)
-                    return (
-                        (),
-                        "\(name)\(file): \"\(copy)\" in the fallback \"\(fallback.label)\" makes the same signatures"
-                    )
-                } catch {
-                    throw CommandFailure(error)
-                }
+                let copy = try key.test(in: fallback)
+                return (
+                    (), "\(name)\(file): \"\(copy)\" in the fallback \"\(fallback.label)\" makes the same signatures"
+                )
             }
         }
     }

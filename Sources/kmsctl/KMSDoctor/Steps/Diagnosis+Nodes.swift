@@ -4,6 +4,7 @@ import KMSAdmin
 import KMSBackend
 import KMSClient
 import KMSFleet
+import KMSSites
 import KMSTransport
 
 // Tests each node of a slot, and reports where the nodes differ.
@@ -56,7 +57,7 @@ extension Diagnosis {
         case (.loginFailed, .loggedIn): detail = "the login succeeds at \(other.endpoint), but not at \(first.endpoint)"
         case (.loggedIn, .loginFailed): detail = "the login succeeds at \(first.endpoint), but not at \(other.endpoint)"
         case (.loggedIn(let expected?), .loggedIn(let found?)):
-            let differences = Self.differences(
+            let differences = SecondKMSCheck.differences(
                 expected, found,
                 signingAtOne: found.filter { key in
                     first.signs[key.name].map { $0 != other.signs[key.name] ?? $0 } ?? false
@@ -71,29 +72,5 @@ extension Diagnosis {
             return skip(.nodes, slot: slot, subject: other.endpoint, Step.notTried)
         }
         warn(.nodes, slot: slot, subject: other.endpoint, detail, remedy: remedy)
-    }
-
-    private static func differences(
-        _ expected: [KeyDescription], _ found: [KeyDescription], signingAtOne: [KeyDescription]
-    ) -> [String] {
-        let expectedByID = Dictionary(expected.map { ($0.id, $0) }) { first, _ in first }
-        let foundIDs = Set(found.map(\.id))
-        let changed = found.filter { key in expectedByID[key.id].map { !$0.worksLike(key) } ?? false }
-        let kinds = [
-            ("it lacks", expected.filter { !foundIDs.contains($0.id) }),
-            ("it also has", found.filter { expectedByID[$0.id] == nil }),
-            ("name, state or operations differ for", changed),
-            ("only one node can sign with", signingAtOne),
-        ]
-        return kinds.filter { !$0.1.isEmpty }.map { words, keys in
-            "\(words) " + Output.firstFew(keys.map { "\"\($0.name)\"" })
-        }
-    }
-}
-
-extension KeyDescription {
-    fileprivate func worksLike(_ other: KeyDescription) -> Bool {
-        name == other.name && isEnabled == other.isEnabled && state == other.state && operations == other.operations
-            && publicKey == other.publicKey
     }
 }

@@ -7,7 +7,7 @@ import KMSClient
 import KMSFleet
 
 /// Tests whether each endpoint of a slot, and its fallback, would sign for the slot's sites.
-struct SecondKMSCheck {
+package struct SecondKMSCheck {
     private typealias Key = (site: String, name: String, chain: CertificateChain)
 
     private let slot: SlotView
@@ -54,10 +54,9 @@ struct SecondKMSCheck {
     private func test(_ fallback: FallbackSlot) throws -> MachineFacts.SecondKMSState {
         _ = try fallback.kms()
         if makesSignatures, let key = keys.first {
-            // While the first KMS is down, its limits are unknown, so the fallback must make every signature.
             let original = try? slot.version(of: key.name, for: key.chain)
-            try fallback.testSignatures(
-                ofKey: key.name, publicKey: key.chain.publicKeyInfo, binding: original?.rsa?.binding)
+            let served = ServedKey(name: key.name, publicKey: key.chain.publicKeyInfo, binding: original?.rsa?.binding)
+            _ = try served.test(in: fallback)
         }
         return areAllInFallback ? .ready : .partlyChecked
     }

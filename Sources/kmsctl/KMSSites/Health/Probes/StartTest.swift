@@ -6,7 +6,7 @@ import KMSNginx
 import OpenSSLCrypto
 
 /// Whether NGINX would start again. The running one does not show that, because it has loaded its files already.
-struct StartTest {
+package struct StartTest {
     /// A passed test. It holds for `validity`, or until a file changes that NGINX reads at its start.
     struct Pass: Codable {
         let files: String
