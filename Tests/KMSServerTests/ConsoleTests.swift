@@ -14,7 +14,7 @@ struct ConsoleTests {
     /// Below the folder, without what is there for the type check alone.
     private static func files() throws -> [String] {
         try FileManager.default.subpathsOfDirectory(atPath: folder.path).sorted().filter { name in
-            name.contains(".") && name != "jsconfig.json"
+            name.contains(".") && name != "jsconfig.json" && !name.hasSuffix(".d.ts")
         }
     }
 
@@ -50,6 +50,13 @@ struct ConsoleTests {
                 let again = try await kms.send(.get, path, headers)
                 #expect(again.status == 304 && again.text.isEmpty)
             }
+        }
+    }
+
+    @Test func theConsoleGetsItsThresholdFromKMSD() async throws {
+        try await TestKMS.run { kms in
+            let module = try await kms.ask(.get, "/console/expiry.js")
+            #expect(module.text == "export const soonDays = 30;\n")
         }
     }
 

@@ -7,9 +7,9 @@ extension KeyDescription {
 
     package var hasExpired: Bool { lastSeconds ?? .max < Timestamp.now.seconds }
 
-    /// Says that a key has expired, or will within 14 days. Otherwise it returns nil.
+    /// Says that a key has expired, or will soon. Otherwise it returns nil.
     package static func expiryNotice(_ end: Int64?) -> String? {
-        guard let end, end < Timestamp.now.seconds + 14 * 86_400 else { return nil }
+        guard let end, Expiry.polling.isPassed(from: nil, to: end, at: Timestamp.now.seconds) else { return nil }
         return "\(end < Timestamp.now.seconds ? "expired" : "expires") at \(Timestamp(seconds: end).rfc3339)"
     }
 

@@ -4,6 +4,7 @@
 //   when(time(key.lastused_at), "never")    the words for a time that there is not
 //   stamp(new Date(input.value))            back to the API's form
 import { h } from "./dom.js";
+import { soonDays } from "./expiry.js";
 
 /**
  * A time of the API; null for one that there is not, which the API may write as the year 1970.
@@ -57,14 +58,11 @@ setInterval(() => {
   }
 }, 15_000);
 
-/** Days before the end in which there is something to do. */
-const soon = 30;
-
 /**
  * Whether an expiry is near or past.
  * @param {Date | null} end
  */
-export const isDue = (end) => end !== null && end < new Date(Date.now() + soon * 86_400_000);
+export const isDue = (end) => end !== null && end < new Date(Date.now() + soonDays * 86_400_000);
 
 /** @param {Date | null} end */
 const isSoon = (end) => isDue(end) && Number(end) > Date.now();
@@ -72,7 +70,7 @@ const isSoon = (end) => isDue(end) && Number(end) > Date.now();
 /** `filter` of all that ends so soon, also of certificates that say it themselves. */
 export function endingSoon() {
   const now = Math.floor(Date.now() / 1000);
-  return { ends: { $gt: now, $lt: now + soon * 86_400 } };
+  return { ends: { $gt: now, $lt: now + soonDays * 86_400 } };
 }
 
 /**

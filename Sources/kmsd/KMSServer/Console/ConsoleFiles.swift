@@ -1,6 +1,7 @@
 internal import CConsole
 internal import HTTPTypes
 internal import Hummingbird
+internal import KMSModel
 internal import KMSSupport
 internal import OpenSSLCrypto
 
@@ -51,12 +52,17 @@ struct ConsoleFiles {
     init(in context: LibraryContext) {
         var count = 0
         let all = UnsafeBufferPointer(start: console_files(&count), count: count)
-        files = all.map { file in
-            let bytes = UnsafeRawBufferPointer(start: file.bytes, count: file.size)
-            let hash = try? Digest.hash(bytes, .sha256, in: context)
-            return File(
-                name: String(cString: file.name), bytes: ByteBuffer(bytes: bytes),
-                tag: hash.map { "\"\(Hex.text($0.prefix(16)))\"" })
+        var contents = all.map { file in
+            (
+                name: String(cString: file.name),
+                bytes: ByteBuffer(bytes: UnsafeRawBufferPointer(start: file.bytes, count: file.size))
+            )
+        }
+        contents.append(
+            ("expiry.js", ByteBuffer(string: "export const soonDays = \(Expiry.console.seconds / 86_400);\n")))
+        files = contents.map { name, bytes in
+            let hash = bytes.withUnsafeReadableBytes { try? Digest.hash($0, .sha256, in: context) }
+            return File(name: name, bytes: bytes, tag: hash.map { "\"\(Hex.text($0.prefix(16)))\"" })
         }
     }
 

@@ -5,6 +5,7 @@ import { bytes, certificate } from "../certificate.js";
 import { ending, endingSoon, time, when } from "../dates.js";
 import { menu } from "../dialog.js";
 import { h, icon } from "../dom.js";
+import { soonDays } from "../expiry.js";
 import { exportMenu } from "../export.js";
 import { lastUseCell, unusedFilter, unusedFor } from "../keys/lastuse.js";
 import { canRevoke, revoke, scheduleDeletion, toggle } from "../keys/retire.js";
@@ -171,7 +172,7 @@ export async function keys(place) {
       { name: "type", label: "All types", options: types.map((type) => [type, type]) },
       { name: "state", label: "All states", options: [["Active", "Active"], ["Disabled", "Disabled"], ["PreActive", "Not yet active"],
         ["Deactivated", "Deactivated"], ["Compromised", "Compromised"], ["Destroyed", "Destroyed"], ["pending", "Pending deletion"],
-        ["ending", "Expires within 30 days"]] },
+        ["ending", `Expires within ${soonDays} days`]] },
       { name: "group", label: "All groups", options: groups.map((group) => [group.group_id, group.name]) },
       unusedFilter,
     ],

@@ -5,6 +5,7 @@ import { beginsWithActor } from "../audit/patterns.js";
 import { use } from "../chart.js";
 import { endingSoon, isDue, when } from "../dates.js";
 import { h } from "../dom.js";
+import { soonDays } from "../expiry.js";
 import { awaitsCertificate, siteAddress, siteExpiry, siteTitle } from "../fleet/reports.js";
 import { findings, severityOf, watchFleet, withCode } from "../fleet/trouble.js";
 import { foldedKeys, keyName, versionName } from "../keys/versions.js";
@@ -95,8 +96,8 @@ function nextToEnd(objects, fleet) {
       .map((object) => ({ title: versionName(object), href: `#/keys/${object.kid}`, end: endOf(object) })),
   ].sort((a, b) => Number(a.end) - Number(b.end)).slice(0, 5);
   if (all.length === 0) {
-    return h("p", { class: "quiet" }, fleet && findings(fleet).length === 0 ? "No keys or certificates expire within 30 days."
-      : "No expiry is known for the next 30 days, but sites or servers need attention.");
+    return h("p", { class: "quiet" }, fleet && findings(fleet).length === 0 ? `No keys or certificates expire within ${soonDays} days.`
+      : `No expiry is known for the next ${soonDays} days, but sites or servers need attention.`);
   }
   return h("ul", { class: "ranking" }, ...all.map(({ title, href, end }) => h("li", {},
     h("a", { href }, name(title)), h("span", { class: `badge ${Number(end) < Date.now() ? "bad" : "warn"}` }, when(end)))));
@@ -177,9 +178,9 @@ export async function overview(_place) {
     h("div", { class: "figures" },
       figure(total, ["security object", "security objects"], "#/keys"),
       figure(apps.total, ["app", "apps"], "#/apps"),
-      served > 0 && figure(served, ["site with under 30 days left", "sites with under 30 days left"], "#/fleet?sort=expiry:asc", "warn"),
+      served > 0 && figure(served, [`site with under ${soonDays} days left`, `sites with under ${soonDays} days left`], "#/fleet?sort=expiry:asc", "warn"),
       // A zero would contradict the sites' figure.
-      (expiring > 0 || served === 0) && figure(expiring, ["expires within 30 days", "expire within 30 days"], "#/keys?state=ending", "warn"),
+      (expiring > 0 || served === 0) && figure(expiring, [`expires within ${soonDays} days`, `expire within ${soonDays} days`], "#/keys?state=ending", "warn"),
       figure(compromised, ["compromised", "compromised"], "#/keys?state=Compromised", "bad"),
       figure(votes, ["request to review", "requests to review"], "#/approvals", "warn")),
     panels);

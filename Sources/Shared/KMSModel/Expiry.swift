@@ -8,7 +8,9 @@ package struct Expiry: Sendable {
 
     /// Status fails from here on. ACME clients renew earlier: when a third of the lifetime, or 30 days, are left.
     package static var overdue: Expiry { Expiry(seconds: 20 * 86_400, share: 1 / 4) }
-    /// The agents poll more often, and log the event `expiring`.
+    /// The console highlights an end from here on, whatever the lifetime.
+    package static var console: Expiry { Expiry(seconds: 30 * 86_400, share: 1) }
+    /// The agents poll more often, and log the event `expiring`. The module logs the end of a key.
     package static var polling: Expiry { Expiry(seconds: 14 * 86_400, share: 1 / 3) }
     /// The threshold of the Prometheus rules in kms-alerts.yml.
     package static var alert: Expiry { Expiry(seconds: 10 * 86_400, share: 0.15) }
