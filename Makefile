@@ -163,8 +163,8 @@ man: venv
 
 # Run this after a change to a command's help.
 reference: quick-products
-	$(PYTHON) docs/man/commands.py $(QUICK)/kmsctl >docs/kmsctl-commands.md
-	$(PYTHON) docs/man/commands.py $(QUICK)/kmsd >docs/kmsd-commands.md
+	$(PYTHON) docs/man/commands.py $(QUICK)/kmsctl docs/kmsctl-commands.md
+	$(PYTHON) docs/man/commands.py $(QUICK)/kmsd docs/kmsd-commands.md
 	@$(MAKE) --no-print-directory man
 
 # The pictures of docs/console.md, from a KMS that is filled for them.

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""commands.py PROGRAM: prints the program's command reference, from the help that swift-argument-parser dumps.
+"""commands.py PROGRAM PAGE: updates the command reference in PAGE, from the help that swift-argument-parser dumps.
 
 That package's own generators repeat the common options for each command, and reflow the examples.
+The text before the heading "Common options" is the page's hand-written introduction, and stays.
 """
 
 import json
@@ -11,9 +12,11 @@ import sys
 from collections import Counter
 from collections.abc import Iterator
 from itertools import groupby
+from pathlib import Path
 from typing import Any
 
 Entry = dict[str, Any]
+FIRST_HEADING = "## Common options"
 
 
 def leaves(command: Entry) -> Iterator[Entry]:
@@ -82,13 +85,12 @@ def section(command: Entry, common: list[str]) -> Iterator[str]:
         yield table(own)
 
 
-def page(program: Entry) -> Iterator[str]:
-    name, commands = program["commandName"], list(leaves(program))
+def reference(program: Entry) -> Iterator[str]:
+    commands = list(leaves(program))
     counts = Counter(row(argument) for command in commands for argument in arguments(command))
     common = [text for text, count in counts.items() if count > len(commands) * 4 / 5]
-    yield f"# {name}: all commands and options"
-    yield f"This page is generated from `{name} help COMMAND`. [{name}]({name}.md) explains what the commands share."
-    yield "## Common options"
+    yield FIRST_HEADING
+    yield "<!-- `make reference` generates the rest of this page. -->"
     yield "Nearly every command takes these:"
     yield table(common)
     yield "## Command reference"
@@ -98,4 +100,6 @@ def page(program: Entry) -> Iterator[str]:
 
 if __name__ == "__main__":
     dump = subprocess.check_output([sys.argv[1], "--experimental-dump-help"])
-    print("\n\n".join(page(json.loads(dump)["command"])))
+    page = Path(sys.argv[2])
+    introduction = page.read_text().partition(f"\n{FIRST_HEADING}\n")[0]
+    page.write_text(introduction + "\n" + "\n\n".join(reference(json.loads(dump)["command"])) + "\n")

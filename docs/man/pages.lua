@@ -4,7 +4,7 @@
 -- Name, section and header of each manual page, and a page that continues it.
 local manual = {
   ["configuration.md"] = { "kms-pkcs11.conf", "5", "File Formats" },
-  ["kmsctl.md"] = { "kmsctl", "1", "User Commands", "kmsctl-commands.md" },
+  ["kmsctl-commands.md"] = { "kmsctl", "1", "User Commands", "keys.md" },
   ["agents.md"] = { "kmsctl-agent", "1", "User Commands" },
   ["kmsd.md"] = { "kmsd", "8", "System Administration", "kmsd-commands.md" },
   ["backup.md"] = { "kmsd-data", "8", "System Administration", "kmsd-data.md" },
@@ -64,7 +64,7 @@ end
 
 local function see_also(own)
   local list = pandoc.Inlines {}
-  for _, page in ipairs { "configuration.md", "kmsctl.md", "agents.md", "kmsd.md", "backup.md" } do
+  for _, page in ipairs { "configuration.md", "kmsctl-commands.md", "agents.md", "kmsd.md", "backup.md" } do
     if page ~= own then
       list:extend { pandoc.Strong(manual[page][1]), pandoc.Str("(" .. manual[page][2] .. "),"), pandoc.Space() }
     end

@@ -348,7 +348,7 @@ def test_a_site_from_a_pfx_file(center):
     kms.machine.write("/root/outlet.crt", pem(certificate))
     kms.machine.write("/root/pfx-password", "the outlet's passphrase", "600")
     kms.shell("openssl pkcs12 -export -inkey outlet.key -in outlet.crt -passout file:pfx-password -out site.pfx")
-    center.follow(kms, "kmsctl.md", "site.pfx", shop="outlet")
+    center.follow(kms, "keys.md", "site.pfx", shop="outlet")
     block = code_block(SITES, "ssl_certificate_key").replace("shop", "outlet")
     client = both_versions(center.folder / "outlet-ca.pem")[1]
     for web in center.servers.values():
