@@ -84,7 +84,7 @@ def test_openbao_from_the_setup_to_a_break_in(shell, tmp_path, request):
 
 def test_aws(shell, aws):
     key = aws.make_key("ECC_NIST_P256", KEY)
-    shell.configuration.write_text(shell.block("aws-kms.md", 'backend = "aws"'))
+    shell.configuration.write_text(shell.block("aws-kms.md", "keys ="))
     shell(shell.block(*REFERENCE_AND_CSR))
     shell.check_request_and_reference(aws.public_key_file(key))
 

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 from any_backend import environment
-from cloud_access import credential, printed
+from cloud_access import credential, printed, recorded_calls
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 from fleet import backends
@@ -19,7 +19,7 @@ from managed import CLOUDS, Manager, full_access, kind, pem
 
 from certificates import HOST
 from kms import toml
-from pages import code_block
+from pages import FOLDER, code_block, examples, shown_output, shows
 from processes import clean_environment, output_of, run
 from services.aws_account import OWN_ACCOUNT
 from services.aws_kms import REGION
@@ -30,6 +30,13 @@ pytestmark = pytest.mark.slow
 
 SHOP = "shop.example.com"
 KEY = "app-aserracorp-com"
+PAGES = {"aws": "aws-kms.md", "azure": "azure.md", "google": "google.md"}
+# Mocks of the clouds' own tools, which print the credential in `PIN`.
+CLOUD_TOOLS = """
+az() { echo "$PIN"; }
+gcloud() { echo "$PIN"; }
+aws() { echo "export AWS_ACCESS_KEY_ID=${PIN%%:*} AWS_SECRET_ACCESS_KEY=${PIN#*:}"; }
+"""
 
 
 def publish(stack: ExitStack, chains, folder) -> tuple[str, bytes]:
@@ -38,7 +45,7 @@ def publish(stack: ExitStack, chains, folder) -> tuple[str, bytes]:
     nginx = CustomNginx(folder, clean_environment(), None)
     certificate = written(folder / "crt", pem(ca.issue("localhost", key)))
     files = written(folder / "key", key_der(key, Encoding.PEM)), certificate
-    location = code_block("renewal.md", "location ~ ^/chains/").replace("/etc/nginx/kms", str(chains))
+    location = code_block("self-renewal.md", "location ~ ^/chains/").replace("/etc/nginx/kms", str(chains))
     block = server(nginx.port, *files, location + "location /moved/ { return 302 /chains/a.crt; }")
     stack.enter_context(nginx.configure("user root;" + http(block)))
     return f"https://localhost:{nginx.port}/chains", ca.pem
@@ -61,6 +68,50 @@ def restart(*hosts):
         host.nginx.stop()
         host.nginx.start()
         assert host.served() == before and host.uses_kms()
+
+
+@backends(*CLOUDS)
+def test_the_recipe_of_the_page(web, backend, binaries, pebble, tmp_path):
+    www = "www.example.com"
+    web.add_site(www)
+    web.start()
+    # kmsctl gets the options that select the test's NGINX and CA.
+    own = f"--nginx-conf {web.nginx.configuration}"
+    wrapper = f"""kmsctl() {{
+        case $2 in
+        adopt) set -- "$@" --yes {own} {shlex.join(web.renewal(pebble)[1:])} ;;
+        status) set -- "$@" {own} ;;
+        esac
+        {binaries.kmsctl} "$@"
+    }}"""
+
+    def follow(step, **variables: str) -> str:
+        script = f"{wrapper}{CLOUD_TOOLS}{step.text.replace('PROJECT', 'shop')}"
+        output = output_of(run("bash", "-ec", script, env=web.env | variables, cwd=tmp_path))
+        assert shows(output, shown_output(step)), output
+        return output
+
+    steps = examples(FOLDER / PAGES[kind(backend)], "Adopt running sites")
+    printing, *grants, settings, saving, adoption, check = steps
+    _, *parts = re.split(r"(?m)^# (\S+): .*\n", follow(printing))
+    documents = dict(zip(parts[::2], parts[1::2], strict=True))
+    slot = tomllib.loads(settings.text.replace("PROJECT", "shop"))
+    assert slot == tomllib.loads(documents["kms-pkcs11.conf"])
+    if grants:
+        files = "".join(f"printf %s {shlex.quote(text)} >{name}\n" for name, text in documents.items())
+        script = "".join(step.text for step in grants).replace("PROJECT", "shop")
+        assert recorded_calls(f"set -e\n{files}{script}", tmp_path / "grants")
+        assert all(account in documents["web-server.sh"] for account in re.findall(r"--service-account (\S+)", script))
+
+    # The mock has another address, and its credential replaces the machine's identity.
+    slot |= {name: backend.settings[name] for name in ("api_endpoint", "ca_certs_file")}
+    slot["api_key"] = credential(backend, documents, "web-server", tmp_path)
+    written(web.settings, toml(slot).encode())
+    follow(saving, PIN=credential(backend, documents, "administrator", tmp_path))
+    follow(adoption)
+    web("sync")  # In place of the timer.
+    follow(check)
+    assert web.uses_kms(www) and not (tmp_path / "import-credential").exists()
 
 
 @backends(*CLOUDS)

@@ -33,7 +33,7 @@ def test_setup(vault, slot, binaries, nginx_module, authority, tmp_path, pauses)
     role = block("az role definition")
     assert json.loads(role.split("'")[1])["DataActions"] == SIGNER
     slot.use("vm", SIGNER, re.search(r'--scope "\$vault(\S+)"', role)[1])
-    slot.settings |= tomllib.loads(block("# /etc/kms-pkcs11")) | {"api_endpoint": vault.url}
+    slot.settings |= tomllib.loads(code_block(PAGE.name, "keys =")) | {"api_endpoint": vault.url}
     script = code_block("manual-setup.md", "--domain www.example.com --output")
     commands = script.replace("/etc/nginx", str(tmp_path)).replace("www.csr", f"{tmp_path}/www.csr").splitlines()
     assert "All steps pass" in "".join(slot.kmsctl(line.removeprefix("kmsctl")) for line in commands)

@@ -49,7 +49,7 @@ def follow_setup(slot, authority, algorithm: str | None = None):
     slot.google.make_key(name, algorithm, cached_key(algorithm))
     key, role = re.search(r"binding (\S+) .* --role (\S+)", example(slot, "add-iam-policy-binding")).groups()
     slot.use("metadata", Principal(set(ROLES[role]), key))
-    slot.configure(**tomllib.loads(example(slot, "key_ring =")))
+    slot.configure(**tomllib.loads(example(slot, "keys =")))
     for command in commands(slot, "--domain www.example.com --output", FOLDER / "manual-setup.md"):
         slot.kmsctl(*command)
     csr = x509.load_pem_x509_csr((slot.folder / "www.csr").read_bytes())
