@@ -344,10 +344,10 @@ bench-shortcuts: packages
 	@.ci/build release --product shortcuts >&2
 	@$(BUILT)/shortcuts
 
-# The tables are written to Benchmarks/GROWTH.md. GROWTH_KEYS and GROWTH_RECORDS are the most that there are.
+# Writes Benchmarks/GROWTH.md. Benchmarks/README.md explains GROWTH_KEYS, GROWTH_RECORDS and BASELINE.
 growth: bench-packages products .venv-bench/installed
-	.venv-bench/bin/python Benchmarks/growth.py --kmsd $(BUILT)/kmsd --kmsctl $(BUILT)/kmsctl \
-		--module $(BUILT)/libkms_pkcs11.so --keys $(GROWTH_KEYS) --records $(GROWTH_RECORDS) --results Benchmarks/GROWTH.md
+	.venv-bench/bin/python Benchmarks/growth.py --build .build --keys $(GROWTH_KEYS) --records $(GROWTH_RECORDS) \
+		--results Benchmarks/GROWTH.md $${BASELINE:+"--baseline=$$BASELINE"}
 
 .venv-bench/installed: Benchmarks/requirements.txt
 	@echo '== Preparing the Python environment of the benchmarks (.venv-bench)'

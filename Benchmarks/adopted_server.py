@@ -29,9 +29,10 @@ class AdoptedServer(ExitStack):
             SSL_CERT_FILE=str(self.pebble.root),
         )
 
-    def adopt(self, count: int, server_file: Path) -> None:
+    def adopt(self, count: int, server_file: Path, nginx_modules: Path) -> None:
+        """`nginx_modules` has a folder with the NGINX module for each version of NGINX."""
         port = free_port()
-        self._configure(count, port)
+        self._configure(count, port, nginx_modules)
         self.enter_context(self.pebble)
         nginx = Service(["nginx", "-c", self.configuration, "-g", "daemon off;"], self.environment, self.folder / "log")
         nginx.start()
@@ -49,7 +50,7 @@ class AdoptedServer(ExitStack):
         command = [self.kmsctl_program, "status", "--nginx-conf", self.configuration]
         return output_of(run(*command, env=self.environment, timeout=1800))
 
-    def _configure(self, count: int, port: int) -> None:
+    def _configure(self, count: int, port: int, nginx_modules: Path) -> None:
         ca = make_ca().intermediate("Intermediate")
         blocks = []
         for number in range(count):
@@ -61,7 +62,7 @@ class AdoptedServer(ExitStack):
             blocks.append(f"server {{ listen 127.0.0.1:{port} ssl; server_name {name}; {files} }}")
         version = output_of(run("nginx", "-v")).partition("nginx/")[2].split()[0]
         self.configuration.write_text(f"""
-            load_module {Path(__file__).resolve().parents[1]}/.build/nginx/{version}/ngx_kms_pause_module.so;
+            load_module {nginx_modules}/{version}/ngx_kms_pause_module.so;
             pid {self.folder}/pid; error_log stderr; events {{}}
             http {{
                 access_log off; server_names_hash_max_size 8192; server_names_hash_bucket_size 128;

@@ -2,13 +2,16 @@
 
 import subprocess
 
-from growing.measure import Measure, Stage, elapsed
+from growing.measure import Measure, Ratio, Stage, elapsed
 
 READERS = 32
 
 
 def health(stage: Stage) -> float:
-    """The slowest of 300 answers in milliseconds, while so many connections read page after page."""
+    """The slowest of 300 health checks ÷ the time of a page, while the readers fetch page after page.
+
+    A health check that queued behind the readers would take as long as a page.
+    """
     kms = stage.kms
     pages = f"https://127.0.0.1:{kms.port}/sys/v1/logs?size=1000&from=[0-99999:7]"
     header = f"Authorization: {stage.admin.headers['Authorization']}"
@@ -17,13 +20,18 @@ def health(stage: Stage) -> float:
     try:
         stage.admin.send("GET", "/sys/v1/health")
         slowest = max(elapsed(lambda: stage.admin.send("GET", "/sys/v1/health")) for _ in range(300))
+        page = stage.answer("/sys/v1/logs?size=1000") / 1000
         if any(reader.poll() is not None for reader in readers):
             raise RuntimeError("a reader of the log has ended")
-        return slowest * 1000
+        return slowest / page
     finally:
         for reader in readers:
             reader.kill()
             reader.wait()
 
 
-MEASURES = [Measure(f"Health, {READERS} connections reading the log: slowest answer", "records", health, " ms", 100)]
+MEASURES = [
+    Measure(
+        f"Health, {READERS} connections reading the log: slowest response ÷ a page", "records", health, "×", Ratio(0.5)
+    )
+]

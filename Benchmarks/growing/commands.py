@@ -1,6 +1,6 @@
 """kmsctl and lists of keys."""
 
-from growing.measure import Measure, Stage, elapsed
+from growing.measure import CONSTANT, LINEAR, Measure, Stage, elapsed
 
 
 def key_list(stage: Stage) -> float:
@@ -24,8 +24,8 @@ def last_page(stage: Stage) -> float:
 
 
 MEASURES = [
-    Measure("`kmsctl key list`: CPU of the server", "keys", key_list, most=8),
-    Measure("`kmsctl audit --limit 10`", "keys", audit, most=0.2),
+    Measure("`kmsctl key list`: CPU of the server", "keys", key_list, target=LINEAR),
+    Measure("`kmsctl audit --limit 10`", "keys", audit, target=CONSTANT),
     Measure("`kmsctl audit --limit 10 --object KEY`", "keys", audit_of_a_key),
     Measure("`kmsctl key show`", "keys", show),
     Measure("The last page of the keys by `start`", "keys", last_page, " ms"),

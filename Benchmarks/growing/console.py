@@ -6,7 +6,7 @@ from collections.abc import Callable
 from playwright.sync_api import sync_playwright
 
 from filling import Log
-from growing.measure import Measure, Stage
+from growing.measure import LINEAR, Measure, Stage
 from servers import PASSWORD, Failure
 
 
@@ -62,8 +62,8 @@ PAGES: dict[str, Callable[[Log], str]] = {
 }
 
 MEASURES: list[Measure] = [
-    Measure(f"Console: {what}", "objects", whole_page(place), " ms", 300) for what, place in PAGES.items()
+    Measure(f"Console: {what}", "objects", whole_page(place), " ms", LINEAR) for what, place in PAGES.items()
 ] + [
-    Measure(f"Fleet: the console's {what}", "reported sites", fleet_page(place), " ms", 2_000)
+    Measure(f"Fleet: the console's {what}", "reported sites", fleet_page(place), " ms", LINEAR)
     for what, place in {"overview": "overview", "sites and servers": "fleet"}.items()
 ]

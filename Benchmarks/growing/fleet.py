@@ -6,7 +6,7 @@ import threading
 import time
 from collections.abc import Callable
 
-from growing.measure import Measure, Stage, elapsed
+from growing.measure import CONSTANT, LINEAR, Exponent, Measure, Stage, elapsed
 
 OF = "reported sites"
 TABLE, SERVINGS, REPORT = "/sys/v1/fleet", "/sys/v1/fleet/servings", "/sys/v1/fleet/report"
@@ -60,18 +60,18 @@ def command(*arguments: str) -> Measure:
     def work(stage: Stage) -> float:
         return statistics.median(elapsed(lambda: stage.kmsctl(*arguments)) for _ in range(3))
 
-    return Measure(f"Fleet: `kmsctl {' '.join(arguments)}`", OF, work, most=2)
+    return Measure(f"Fleet: `kmsctl {' '.join(arguments)}`", OF, work, target=LINEAR)
 
 
-def route(what: str, path: Callable[[Stage], str], most: float = 2_000) -> Measure:
-    return Measure(f"Fleet: {what}", OF, lambda stage: stage.answer(path(stage)), " ms", most)
+def route(what: str, path: Callable[[Stage], str], target: Exponent = LINEAR) -> Measure:
+    return Measure(f"Fleet: {what}", OF, lambda stage: stage.answer(path(stage)), " ms", target)
 
 
 MEASURES = [
     route("the table", lambda stage: TABLE),
     route("the servers of a site", lambda stage: f"{SERVINGS}?key={stage.fleet.sites[0].key}"),
     route("the sites of a server", lambda stage: f"{SERVINGS}?app_id={stage.reporters[0].app_id}"),
-    route("`/metrics`", lambda stage: "/metrics", most=50),
+    route("`/metrics`", lambda stage: "/metrics", CONSTANT),
     command("site", "list"),
     command("server", "list"),
     command("status"),

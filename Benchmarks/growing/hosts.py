@@ -6,7 +6,7 @@ import sys
 from collections.abc import Callable
 from pathlib import Path
 
-from growing.measure import Measure, Stage, elapsed
+from growing.measure import CONSTANT, LINEAR, Measure, Stage, elapsed
 from nginx import OPENSSL, engine
 from servers import Failure
 from tokens import Token, kms_token
@@ -51,7 +51,7 @@ def by_label(stage: Stage) -> float:
         seconds = elapsed(lambda: found.extend(host.find(label=KEY, kind=PRIVATE)))
         if len(found) != 1:
             raise Failure(f"{len(found)} keys have the label {KEY}")
-        return seconds
+        return seconds * 1000
 
 
 def kmsd(*command: str) -> Callable[[Stage], float]:
@@ -74,7 +74,7 @@ RESTORE = kmsd("restore", "--data", "{new}", "--master-key-file", "{data}/master
 
 MEASURES = [
     Measure("`openssl` signs with one key, by the engine", "keys", openssl),
-    Measure("The module finds a key by its label", "keys", by_label, most=0.1),
-    Measure("`kmsd verify`", "keys", kmsd("verify", "--data", "{data}"), most=60),
-    Measure("`kmsd restore`", "keys", RESTORE, most=60),
+    Measure("The module finds a key by its label", "keys", by_label, " ms", CONSTANT),
+    Measure("`kmsd verify`", "keys", kmsd("verify", "--data", "{data}"), target=LINEAR),
+    Measure("`kmsd restore`", "keys", RESTORE, target=LINEAR),
 ]

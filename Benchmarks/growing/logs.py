@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 from filling import Log
-from growing.measure import Measure, Stage
+from growing.measure import CONSTANT, Measure, Stage
 
 
 def query(text: Callable[[Log], str]) -> Callable[[Stage], float]:
@@ -35,7 +35,7 @@ FILTERS: list[tuple[str, Callable[[Log], str]]] = [
 ]
 
 MEASURES = [
-    *(Measure(f"Log: {what}", "records", query(text), " ms", 50) for what, text in FILTERS),
-    Measure("Log: an app of a quiet group", "records", group, " ms", 50),
-    Measure("Log: nothing new", "records", newest, " ms", 50),
+    *(Measure(f"Log: {what}", "records", query(text), " ms", CONSTANT) for what, text in FILTERS),
+    Measure("Log: an app of a quiet group", "records", group, " ms", CONSTANT),
+    Measure("Log: nothing new", "records", newest, " ms", CONSTANT),
 ]

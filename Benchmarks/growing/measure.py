@@ -26,8 +26,8 @@ from reported_fleet import ReportedFleet, Reporter  # noqa: E402
 class Stage:
     """A KMS with many keys or records, kmsctl as its administrator, and the module."""
 
-    def __init__(self, kms: Kmsd, kmsctl: Path, module: Path, directory: Path):
-        self.kms, self.module, self.directory = kms, module, directory
+    def __init__(self, kms: Kmsd, kmsctl: Path, module: Path, nginx_modules: Path, directory: Path):
+        self.kms, self.module, self.nginx_modules, self.directory = kms, module, nginx_modules, directory
         self._log: Log | None = None
         self.kmsctl_program = kmsctl
         self.servers = ExitStack()
@@ -65,7 +65,7 @@ class Stage:
         file = self.directory / f"{name}.kms"
         self.kmsctl("server", "add", name, "--output", file)
         self.web = self.servers.enter_context(AdoptedServer(self.kmsctl_program, self.module, self.directory / name))
-        self.web.adopt(count, file)
+        self.web.adopt(count, file, self.nginx_modules)
 
     def report_sites(self, servers: int, sites: int) -> None:
         """Grows `fleet` to that size. Each server reports all sites, and one of them with a warning of its own."""
@@ -102,19 +102,44 @@ def elapsed(work: Callable[[], object]) -> float:
 
 
 @dataclass(frozen=True)
+class Exponent:
+    """A limit for the growth between the two largest sizes."""
+
+    limit: float
+
+
+@dataclass(frozen=True)
+class Ratio:
+    """A limit for a measure that is itself the ratio of two figures of this run, at the largest size."""
+
+    limit: float
+
+
+# A time can differ by half between two measurements, which changes the exponent by 0.2 if the size grows tenfold.
+CONSTANT = Exponent(0.5)
+LINEAR = Exponent(1.3)
+
+
+@dataclass(frozen=True)
 class Measure:
     what: str
     of: str
     """What grows: `keys`, `exportable keys`, `records`, `sites`, `entries`, `reported sites` or `objects`."""
     work: Callable[[Stage], float]
     unit: str = " s"
-    most: float | None = None
-    """At the largest size."""
+    target: Exponent | Ratio | None = None
+    """Never an absolute time, whose verdict would depend on the machine."""
 
     def cells(self, sizes: list[int], values: list[float]) -> list[str]:
-        exponent = ""
+        exponent = None
         if len(values) > 1 and min(values[-2:]) > 0:
-            exponent = f"{math.log(values[-1] / values[-2]) / math.log(sizes[-1] / sizes[-2]):.1f}"
-        target = "" if self.most is None else f"≤ {number(self.most)}{self.unit}"
-        verdict = "" if self.most is None else "met" if values[-1] <= self.most else "MISSED"
-        return [*(number(value) + self.unit for value in values), exponent, target, verdict]
+            # The verdict is for the printed figure. Adding zero turns -0.0 into 0.0.
+            exponent = round(math.log(values[-1] / values[-2]) / math.log(sizes[-1] / sizes[-2]), 1) + 0.0
+        target = verdict = ""
+        if self.target:
+            limit, is_ratio = self.target.limit, isinstance(self.target, Ratio)
+            target = f"≤ {limit:g}×" if is_ratio else f"exponent ≤ {limit:g}"
+            judged = values[-1] if is_ratio else exponent
+            verdict = "" if judged is None else "met" if judged <= limit else "MISSED"
+        shown = "" if exponent is None else f"{exponent:.1f}"
+        return [*(number(value) + self.unit for value in values), shown, target, verdict]

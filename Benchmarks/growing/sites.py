@@ -3,7 +3,7 @@
 import statistics
 from collections.abc import Callable
 
-from growing.measure import Measure, Stage, elapsed
+from growing.measure import LINEAR, Measure, Stage, elapsed
 from kmsd_api import sum_metric
 
 
@@ -32,6 +32,6 @@ def sync_requests(stage: Stage) -> float:
 MEASURES = [
     Measure("`nginx sync`, unchanged: requests to the KMS", "sites", sync_requests, unit=""),
     Measure("`nginx sync`, unchanged", "sites", duration("sync")),
-    Measure("`nginx status`", "sites", duration("status"), most=5),
-    Measure("`kmsctl status`", "sites", status_duration, most=5),
+    Measure("`nginx status`", "sites", duration("status"), target=LINEAR),
+    Measure("`kmsctl status`", "sites", status_duration, target=LINEAR),
 ]

@@ -5,7 +5,7 @@ import statistics
 from pathlib import Path
 from typing import NamedTuple
 
-from growing.measure import Measure, Stage
+from growing.measure import Measure, Ratio, Stage
 from processes import run
 
 
@@ -49,7 +49,7 @@ def measure(block: str, is_included: bool, what: str) -> Measure:
     def work(stage: Stage) -> float:
         return float(getattr(ratios(stage, stage.table_entries, block, is_included), what))
 
-    return Measure(title, "entries", work, unit="×", most=2)
+    return Measure(title, "entries", work, unit="×", target=Ratio(2))
 
 
 MEASURES = [measure(*table, what) for table in (("geo", True), ("geo", False), ("map", False)) for what in Cost._fields]

@@ -41,6 +41,26 @@ for target in at_least(0.8), at_least(0.85), at_least(1), at_most(0.8), at_most(
     assert output_of(python("-c", script)).splitlines() == [f"0.90; 0.81 to 0.99; {one}" for one in verdicts]
 
 
+def test_growth_has_the_same_verdicts_on_a_slower_machine():
+    script = """
+from growing.measure import *
+for slowdown in 1, 100:
+    for target, growth in (CONSTANT, 1.5), (CONSTANT, 10), (LINEAR, 15), (LINEAR, 100):
+        print(*Measure("", "", None, target=target).cells([10, 100], [slowdown, slowdown * growth])[2:], sep="; ")
+for ratio in 2, 2.1:
+    print(*Measure("", "", None, "×", Ratio(2)).cells([10], [ratio]), sep="; ")
+print(*Measure("", "", None, target=LINEAR).cells([10], [1]), sep="; ")
+"""
+    exponents = [
+        "0.2; exponent ≤ 0.5; met",
+        "1.0; exponent ≤ 0.5; MISSED",
+        "1.2; exponent ≤ 1.3; met",
+        "2.0; exponent ≤ 1.3; MISSED",
+    ]
+    one_size = ["2×; ; ≤ 2×; met", "2.10×; ; ≤ 2×; MISSED", "1 s; ; exponent ≤ 1.3; "]
+    assert output_of(python("-c", script)).splitlines() == 2 * exponents + one_size
+
+
 def test_the_results_have_the_rows_of_the_benchmark():
     titles = output_of(python("-c", "from bench import *\nfor row in RATIOS + FIGURES: print(row.title)")).splitlines()
     assert [row[0] for row in rows(ROOT / "Benchmarks/RESULTS.md", "")] == titles
