@@ -1,4 +1,5 @@
-# The artifacts are unsigned, so that no signing key is stored here. docs/development.md says how to sign them.
+# A tag creates a draft release. It is unsigned, so that no signing key is stored here. docs/development.md says how to
+# sign and publish it.
 name: Release
 on:
   push:
@@ -22,3 +23,25 @@ jobs:
           path: .build/dist
           include-hidden-files: true
           if-no-files-found: error
+  # Only this job can write to the repository, and it runs no build.
+  draft:
+    if: github.ref_type == 'tag'
+    needs: release
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      # Each architecture gets its own folder.
+      - uses: actions/download-artifact@v4
+        with:
+          path: dist
+      - run: pkcs11-conf/packaging/release-assets "$GITHUB_REF_NAME" assets dist/*
+      - run: pkcs11-conf/packaging/release-notes "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME" >notes
+      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "$GITHUB_REF_NAME" --notes-file notes assets/*
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
