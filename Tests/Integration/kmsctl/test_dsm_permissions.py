@@ -92,7 +92,7 @@ def test_the_mock_lets_no_user_sign(shell, dsm):
 
 
 def test_short_lived_keys(shell, kms, tmp_path):
-    shell(code_block("x509-ca.md", "example-ca").partition("shred")[0])
+    shell(code_block("agents.md", "-keyout ca.key").partition("shred")[0])
     recipe = code_block("agents.md", "agent ephemeral").replace("/etc/kms-pkcs11/", "").replace("/run/", f"{tmp_path}/")
     before, plugin, after = re.split("kmsctl (plugin install.*)", recipe.replace("--group www-data", "--allow-disk"))
     shell(before)

@@ -59,10 +59,10 @@ def test_our_provider(reader):
 def test_haproxy_in_front_of_nginx(reader):
     # HAProxy's unit needs the system log, which the machine lacks.
     reader.shell("touch /dev/log; systemctl stop nginx")
-    text = reader.follow("async")
+    text = reader.do(examples(FOLDER / "provider.md", "Set up HAProxy"), "/root/nginx")
     assert "The private key of this page is in the KMS. You are 127.0.0.1." in text
     for protocol in ("--http1.1", "--http2"):
-        assert PAGE in reader.shell(f"curl {protocol} --cacert ca.crt https://www.example.com/", "/root/async")
+        assert PAGE in reader.shell(f"curl {protocol} --cacert ca.crt https://www.example.com/", "/root/nginx")
     reader.shell("systemctl stop haproxy")
 
 

@@ -1,4 +1,4 @@
-"""kubernetes.md with a real API server, OpenBao and Pebble. The tests build on each other."""
+"""The Kubernetes recipe of container.md with a real API server, OpenBao and Pebble. The tests build on each other."""
 
 import re
 import shlex
@@ -43,7 +43,7 @@ def bao(host, api, binaries):
         bao.login = f"""export BAO_ADDR={bao.url} BAO_CACERT={bao.ca_file} BAO_TOKEN={bao.root}
             PATH={PROGRAM.parent}:{binaries.kmsctl.parent}:$PATH
             """
-        host.shell(bao.login + code_block("kubernetes.md", "bao write"))
+        host.shell(bao.login + code_block("container.md", "bao write"))
         yield bao
     finally:
         bao.stop()
@@ -70,7 +70,7 @@ def test_the_restricted_level_accepts_the_manifests(api, bao, pebble, root, tmp_
     shutil.copy(bao.ca_file, folder / "ca.pem")
     file = folder / "kustomization.yaml"
     text = file.read_text().replace("https://bao.example.com:8200", bao.url)
-    text = text.replace("literals:", f"literals:\n      - {inline_code('kubernetes.md', 'KMS_PKCS11_MOUNT')}")
+    text = text.replace("literals:", f"literals:\n      - {inline_code('container.md', 'KMS_PKCS11_MOUNT')}")
     file.write_text(re.sub("ACME_SERVER=.*", f"ACME_SERVER=https://127.0.0.1:{pebble.port}/dir", text))
     api("apply", "--kustomize", folder)
     assert api("get", "secrets", "--output=name").stdout == b""
@@ -87,7 +87,7 @@ def test_the_first_site_gets_its_certificate(host, api, bao, pebble):
     assert "This machine renews" in run_job(host, api, pebble)
     host.shell(f"! {probe(api, 'startup')}")
     with ThreadPoolExecutor() as pool:
-        addition = pool.submit(host.run, bao.login + code_block("kubernetes.md", "site add"), timeout=300)
+        addition = pool.submit(host.run, bao.login + code_block("container.md", "site add"), timeout=300)
         # The Service sends the CA's requests only to a pod that has passed this probe.
         host.wait_for(probe(api, "startup"))
         wait_until(lambda: "renewed" in run_job(host, api, pebble), "the order")
@@ -150,7 +150,7 @@ def test_the_job_recovers_from_a_lost_volume(host, api, bao, pebble):
     host.shell(f"rm -r {api.folder}/renewal/state/renewer")
     with pytest.raises(AssertionError, match="--replace"):
         run_job(host, api, pebble)
-    assert "This machine renews" in run_job(host, api, pebble, inline_code("kubernetes.md", "--replace"))
+    assert "This machine renews" in run_job(host, api, pebble, inline_code("container.md", "--replace"))
     bao.ask("POST", "web/keys/www-example-com/rotate")
     wait_until(lambda: "renewed" in run_job(host, api, pebble), "the order")
     assert pebble.issued() == 3

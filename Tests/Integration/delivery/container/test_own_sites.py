@@ -5,7 +5,7 @@ import json
 import pytest
 
 from debian_roots import root_folder
-from pages import FOLDER, blocks
+from pages import code_block
 from processes import output_of, run
 
 pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(1800)]
@@ -146,9 +146,10 @@ def test_the_recipe_for_the_official_image(host, start, root):
         RUN printf '#!/bin/sh\necho entry point\nexec "$@"' >/docker-entrypoint.sh && chmod +x /docker-entrypoint.sh \
          && rm -r /var/lib/nginx /etc/nginx/*-enabled/* && mkdir /var/cache/nginx && ln -s /var/cache/nginx /var/lib \
          && ln -sf /dev/stdout /var/log/nginx/access.log && ln -sf /dev/stderr /var/log/nginx/error.log""")
+    build = code_block("container.md", "Dockerfile.official").splitlines()[1]
     script = f"""tar -C {system} --exclude=./usr/local/lib --exclude='libLLVM*' -c . | podman import - debian13
         podman build --tag mock {host.folder}/mock
-        {blocks(FOLDER / "container.md")[-1].text.splitlines()[1].replace("podman build", "podman build $*")}"""
+        {build.replace("podman build", "podman build $*")}"""
     source = f"--build-arg=NGINX_SOURCE={mirror}pool/main/n/nginx/nginx_{version}.orig.tar.gz"
     run("bash", "-ec", script, "bash", "--build-arg=BASE=mock", source, env=host.environment, cwd=root, timeout=900)
     start(f"{RESTRICTED} {OWN} {SITES}", "my-nginx")

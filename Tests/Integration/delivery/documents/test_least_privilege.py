@@ -44,7 +44,7 @@ def test_a_web_server_only_signs(place):
 
 
 def test_the_key_of_the_ca_has_its_own_group():
-    page = FOLDER / "x509-ca.md"
+    page = FOLDER / "agents.md"
     keys = {command.split()[3]: groups(command) for command in commands(page, "key import|key generate")}
     (own,) = keys.pop("ca")
     assert keys and [own] not in keys.values()

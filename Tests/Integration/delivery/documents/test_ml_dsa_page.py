@@ -1,4 +1,4 @@
-"""The ML-DSA page, and those that it builds on, followed on Debian 13 (`make debian13`)."""
+"""The ML-DSA examples of mechanisms.md, and the pages that they build on, followed on Debian 13 (`make debian13`)."""
 
 import pytest
 
@@ -11,7 +11,7 @@ def test_ml_dsa(reader):
     reader.start_kmsd()
     reader.install_for_nginx()
     reader.adopt_site()
-    text = reader.follow("ml-dsa")
+    text = reader.follow("mechanisms")
     for words in ("self-signature verify OK", "CMS Verification successful", "Signature Verified Successfully"):
         assert words in text
     assert "Signature type: mldsa65" in text and "Signature type: rsa_pss_rsae_sha256" in text
