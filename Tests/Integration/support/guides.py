@@ -4,11 +4,12 @@ import re
 from contextlib import contextmanager
 from pathlib import Path
 
+from clients.tls_client import Traffic, both_versions
 from kms import Binaries
 from pages import FOLDER, SHELL, blocks, shown_output, shows
 from processes import wait_until
 from reader import ENVIRONMENT, Operator, reader_of_the_pages
-from services.data_center import KMS_ADDRESS, DataCenter
+from services.data_center import KMS_ADDRESS, DataCenter, network
 
 # The reader confirms these on a terminal.
 ASKS = r"(?m)^kmsctl (nginx adopt|\w+ (remove|revoke|delete)|key rotate|site .*--compromised).*"
@@ -86,3 +87,18 @@ class Machines(DataCenter):
         self.stop_timers()
         for web in self.servers.values():
             web.shell(f"rm {FAST_TIMER}; systemctl daemon-reload")
+
+    @contextmanager
+    def constant_handshakes(self, web: Operator):
+        """No handshake with this server may fail meanwhile."""
+        with network(web):
+            traffic = Traffic(443, both_versions(self.pebble.root), threads=4, pause=0.1).__enter__()
+        try:
+            wait_until(lambda: traffic.visits, "the first handshake")
+            yield
+            count = len(traffic.visits)
+            wait_until(lambda: len(traffic.visits) > count + 8, "further handshakes")
+        finally:
+            traffic.__exit__(None, None, None)
+        print(len(traffic.visits), "handshakes")
+        assert [visit for visit in traffic.visits if visit.error] == []

@@ -7,11 +7,8 @@ from contextlib import contextmanager
 import pytest
 
 from certificates import HOST
-from clients.tls_client import Traffic, both_versions
 from guides import Machines
 from pages import code_block, inline_code
-from processes import wait_until
-from services.data_center import network
 from services.page_cluster import PAGE, PageCluster
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
@@ -51,21 +48,6 @@ def least_privilege(center):
         kms.variables = before
 
 
-@contextmanager
-def constant_handshakes(center):
-    with network(center.web):
-        traffic = Traffic(443, both_versions(center.pebble.root), threads=4, pause=0.1).__enter__()
-    try:
-        wait_until(lambda: traffic.visits, "the first handshake")
-        yield
-        count = len(traffic.visits)
-        wait_until(lambda: len(traffic.visits) > count + 8, "further handshakes")
-    finally:
-        traffic.__exit__(None, None, None)
-    print(len(traffic.visits), "handshakes")
-    assert [visit for visit in traffic.visits if visit.error] == []
-
-
 def backup_status(machine) -> str:
     return machine.shell("env -u BAO_ADDR -u VAULT_ADDR kmsctl status || :").partition("\nbackup")[2].strip()
 
@@ -75,7 +57,7 @@ def dated_snapshots(machine) -> list[str]:
 
 
 def test_five_leaders_fail(center):
-    with constant_handshakes(center):
+    with center.constant_handshakes(center.web):
         for _ in range(5):
             center.cluster.replace_leader()
 
@@ -84,10 +66,10 @@ def test_a_credential_is_replaced(center):
     kms, web = center.kms, center.web
     web.shell("cp -r /etc/kms-pkcs11 old; sed -i s,/etc/kms-pkcs11,/root/old, old/kms-pkcs11.conf")
     with_old_credential = "KMS_PKCS11_CONF=/root/old/kms-pkcs11.conf kmsctl key list"
-    with least_privilege(center), constant_handshakes(center):
+    with least_privilege(center), center.constant_handshakes(center.web):
         for command in ("app reset-key web1", "audit"):
             assert "openbao.md" in kms.shell(f"! kmsctl {command}")
-        center.follow(kms, "openbao.md", "server add")
+        center.follow(kms, "openbao.md", "server add web1-b")
         web.machine.write("/root/web1-b.kms", kms.machine.read("/root/web1-b.kms"), "600")
         center.follow(web, "openbao.md", "--move")
         web.shell(with_old_credential)
@@ -110,7 +92,7 @@ def test_a_credential_is_replaced_by_hand(center):
     kms, web = center.kms, center.web
     kms.shell("kmsctl server add web1-d --group web")
     new = tomllib.loads(kms.machine.read("/root/web1-d.kms"))
-    with constant_handshakes(center):
+    with center.constant_handshakes(center.web):
         web.shell(f"""sed -i 's/^auth_mount.*/auth_mount = "{new["auth_mount"]}"/' /etc/kms-pkcs11/kms-pkcs11.conf""")
         web.shell(f"echo {new['api_key']} >/etc/kms-pkcs11/api-key; service nginx upgrade")
         kms.shell("kmsctl server remove web1-c --yes")
