@@ -35,11 +35,17 @@ def test_the_pages_are_written_for_packages():
 
 def test_the_readme_has_the_benchmarks_figures():
     results = {row[0]: row[1:] for row in rows(ROOT / "Benchmarks/RESULTS.md", "")}
-    paused, blocking = rows(README, "setup")
-    for column, kms in enumerate(("kmsd", "kmsd at 50 ms"), 1):
-        ratio, *_, absolute = results[f"NGINX, P-256: {kms} ÷ key file"]
-        assert paused[column].startswith(f"{absolute.split()[0]}, or {ratio} ")
-        assert blocking[column] == results[f"Handshakes/s, P-256: libp11, {kms}"][0]
+    shown = rows(README, "key in")
+    assert len(shown) == 3
+    assert shown == [[kms, results[f"NGINX, P-256: {kms} ÷ key file"][0]] for kms, _ in shown]
+
+
+def test_the_readme_has_the_container_command_that_make_prints():
+    script = (ROOT / ".ci/require-swift").read_text()
+    image = re.search("(?m)^image=(.+)", script)[1]
+    printed = re.search("docker run .*", script)[0].replace("$image", image)
+    (shown,) = [block.text for block in blocks(README) if "docker run" in block.text]
+    assert shown.replace("\\", "").split() == printed.replace("\\", "").split()
 
 
 def test_manual_pages_are_made_from_the_pages(tmp_path):
@@ -59,10 +65,13 @@ def test_manual_pages_are_clean():
         assert (result.returncode, result.stderr) == (0, b""), page
 
 
-def test_the_command_reference_is_the_help(binaries):
+def test_the_command_reference_is_the_help(binaries, tmp_path):
     for program in (binaries.kmsctl, binaries.kmsd):
-        generated = run(sys.executable, FOLDER / "man/commands.py", program).stdout.decode()
-        assert generated == (FOLDER / f"{program.name}-commands.md").read_text(), "run `make reference`"
+        kept = (FOLDER / f"{program.name}-commands.md").read_text()
+        page = tmp_path / program.name
+        page.write_text(kept + "An outdated line.\n")
+        run(sys.executable, FOLDER / "man/commands.py", program, page)
+        assert page.read_text() == kept, "run `make reference`"
 
 
 def test_settings_of_kmsd(binaries):
