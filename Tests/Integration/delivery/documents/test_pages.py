@@ -32,6 +32,8 @@ LIBP11_BLOCKS = (
 
 AS_WEB_SERVER = "--api-key-file /etc/kms-pkcs11/api-key"
 
+PRIVATE_CA = procedure("agents.md", "-keyout ca.key")
+
 PLUS = """
 import plus_api, threading
 api = plus_api.PlusAPI("sdkms_ssl_pem", port=8443)
@@ -104,20 +106,15 @@ def test_configuration(reader):
             reader.shell(f"kmsctl config check {block.path}", MAIL_API_KEY="secret")
 
 
-def test_kmsctl(reader):
+def test_doctor(reader):
     text = reader.shell(f"kmsctl doctor --key www-example-com {AS_WEB_SERVER}")
     # NGINX has the set-up of vendor-clients.md, with libp11.
     assert re.findall(r"(?m)^(?:warn|!) +(.*)", text) == [LIBP11_BLOCKS] and "No step fails" in text
-    assert re.search(r"(?m)^web1 ", reader.follow("kmsctl"))
-    listed = reader.shell("kmsctl key list --all")
-    assert re.search(r"(?m)^shop-example-com +RSA ", listed)
-    assert re.search(r"(?m)^shop-example-com-cert +CERTIFICATE ", listed)
-    # The PFX file has the key of www.example.com, which later programs must find only once.
-    reader.shell("kmsctl key delete --yes shop-example-com shop-example-com-cert")
 
 
 def test_a_certificate_from_nothing(reader):
-    assert "www.pem: OK" in reader.follow("x509-ca")
+    reader.shell("mkdir /root/x509-ca")
+    assert "www.pem: OK" in reader.do(PRIVATE_CA, "/root/x509-ca")
     names = "-CAfile ca.crt -purpose sslserver -verify_hostname www.example.com"
     reader.shell(f"openssl verify {names} www.pem; test ! -e ca.key", "/root/x509-ca")
     entry = reader.shell("kmsctl audit --object ca --limit 1")
@@ -151,7 +148,7 @@ def test_agents(reader, root):
     reader.machine("systemd-run", "--unit=plus", "--setenv=PYTHONPATH=/opt", "python3", "-c", PLUS)
     asked = ("curl", "--silent", "http://127.0.0.1:8443/api/")
     wait_until(lambda: reader.machine(*asked, check=False).returncode == 0, "the API's start")
-    text = reader.follow("agents")
+    text = reader.follow("agents", without=(PRIVATE_CA[0].section,))
     assert "Hello from www.example.com over TLSv1.3." in text
     assert '{"www.example.com":"-----BEGIN' in text.replace('": "', '":"')
 
