@@ -19,8 +19,6 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     case keyMissing = "key-missing"
     case keyDisabled = "key-disabled"
     case nginxStopped = "nginx-stopped"
-    /// Like `nginxStopped`, for a server that was adopted before NGINX's first start.
-    case notStarted = "not-started"
     case partlyAdopted = "partly-adopted"
     case reverted
     case fileMissing = "file-missing"
@@ -51,6 +49,8 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     case tokenFileUnreadable = "token-file-unreadable"
     case upstreamRejects = "upstream-rejects"
     case wrongStaplingFile = "wrong-stapling-file"
+    /// Like `nginxStopped`, for a server that was adopted before NGINX's first start.
+    case notStarted = "not-started"
     case otherAddress = "other-address"
     case reloadPending = "reload-pending"
     case startFails = "start-fails"
@@ -128,7 +128,6 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
         case .keyMissing: Row(.serving, .failure, harm: .certain, doctor: .failsIfDeployed(.site), .preventsRenewal)
         case .keyDisabled: Row(.serving, .failure, harm: .certain, doctor: .failsIfDeployed(.site), .preventsRenewal)
         case .nginxStopped: Row(.serving, .failure, harm: .certain, .affectsClients)
-        case .notStarted: Row(.serving, .failure, name: "nginx-stopped")
         case .partlyAdopted: Row(.restart, .warning, doctor: .warns(.site))
         case .reverted: Row(.restart, .failure, doctor: .failsIfDeployed(.site), .affectsClients, .preventsRenewal)
         case .fileMissing: Row(.restart, .failure, doctor: .failsIfManaged(.site), .affectsClients)
@@ -157,6 +156,7 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
         case .tokenFileUnreadable: Row(.serving, .failure, doctor: .warns(.expiry))
         case .upstreamRejects: Row(.serving, .failure, harm: .possible, doctor: .fails(.nginx))
         case .wrongStaplingFile: Row(.serving, .failure, harm: .possible, doctor: .fails(.nginx))
+        case .notStarted: Row(.serving, .failure, name: "nginx-stopped")
         case .otherAddress: Row(.serving, .warning, doctor: .warns(.nginx))
         case .reloadPending: Row(.restart, .warning, doctor: .warns(.nginx))
         case .startFails: Row(.restart, .failure, doctor: .fails(.nginx))

@@ -86,7 +86,7 @@ struct RenewalResult: Codable, Equatable {
         guard let failure else { return nil }
         var retry = "To test again now, and to see lego's messages, run `kmsctl site renew \(site) --dry-run`."
         if failedStep == .order {
-            retry = "Then run `kmsctl site renew \(site)`, which orders now, and shows lego's messages."
+            retry = "To retry now, and to see lego's messages, run `kmsctl site renew \(site)`."
         }
         return CommandFailure(
             .issuance, failedStep == .test ? "in a test order, \(failure.message)" : failure.message,
