@@ -2,9 +2,11 @@
 """Three servers on the last release's packages upgrade from the signed repository. The tests build on each other.
 
 They have a site of each kind that its manual describes: an adopted one with a renewer, and one with per-site timers.
+The last release leaves an unfinished replacement of a stolen key, and an announced alarm.
 """
 
 import os
+import re
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -14,14 +16,14 @@ import pytest
 
 from certificates import HOST
 from clients.tls_client import Traffic, both_versions, connect
-from pages import ROOT, code_block, inline_code
+from pages import ROOT, code_block
 from processes import output_of, run, wait_until
 from services.bare_server import add_release, offline
 from services.data_center import KMS_ADDRESS, DataCenter, network
 
 pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(5400)]
 
-LAST_RELEASE = "e00f0182"
+LAST_RELEASE = "f4f639f6"
 WWW, SHOP = "www.example.com", "shop.example.com"
 DATA = "/var/lib/kmsd/data"
 LOGIN = f"kmsctl login --user admin@localhost --endpoint https://kms.example.com:8443 --ca-file {DATA}/ca.pem"
@@ -93,6 +95,30 @@ def set_up_site_with_timers(center):
         web.shell("systemctl enable --now kms-deploy@shop.timer")
 
 
+def leave_unfinished_rotation(center) -> str:
+    """The command gives up before the servers have synced. Returns the serial of the stolen key's certificate."""
+    stolen = center.serial(center.servers["web1"], WWW)
+    for web in center.servers.values():
+        web.shell("systemctl stop kms-nginx-sync.timer")
+    center.kms.shell(f"! kmsctl site rotate {WWW} --compromised --yes --wait 1s")
+    for web in center.servers.values():
+        web.shell("systemctl start kms-nginx-sync.timer")
+    center.run_timers()
+    return stolen
+
+
+def announce_failure(center):
+    center.kms.machine.write("/usr/local/bin/alarm", '#!/bin/sh\necho "$1" >/root/verdict\n', "755")
+    center.kms.machine.write("/etc/kms-pkcs11/status.conf", "KMSCTL_ALARM=/usr/local/bin/alarm\n")
+    center.kms.shell("systemctl stop kms-status.timer; systemctl disable kmsd")
+    assert verdict(center) == "failure"
+
+
+def verdict(center) -> str:
+    center.kms.shell("rm -f verdict; systemctl reset-failed; systemctl start kms-status || :")
+    return center.kms.machine.read("/root/verdict").strip()
+
+
 def start(machine, unit: str):
     """The first call can join a run that a timer has started earlier."""
     machine.shell(f"""
@@ -121,6 +147,8 @@ def center(request, old_packages, tmp_path_factory):
             web.shell("apt-get install kms-nginx ca-certificates")
         set_up_adopted_site(center)
         set_up_site_with_timers(center)
+        center.stolen = leave_unfinished_rotation(center)
+        announce_failure(center)
         center.order = [center.kms, *servers] if request.param == "kmsd first" else [*servers, center.kms]
         yield center
 
@@ -169,6 +197,14 @@ def renew_both_sites(center):
     wait_for_new_certificate(center, WWW, old[WWW])
 
 
+def finish_rotation(center):
+    """Status names the stolen key, and its remedy ends the failure."""
+    status = center.kms.shell("! kmsctl status")
+    assert "a stolen key can still sign" in status and not center.is_revoked(center.stolen)
+    center.kms.shell(LOGIN + "; " + re.search("`(kmsctl site rotate [^`]*)`", status)[1] + " --yes")
+    assert center.is_revoked(center.stolen) and "stolen" not in center.kms.shell("! kmsctl status")
+
+
 def test_sites_renew_after_each_machines_upgrade(center, release):
     version = output_of(run(ROOT / ".ci/version")).strip()
     center.kms.shell(code_block("upgrade.md", "before-upgrade"))
@@ -181,6 +217,9 @@ def test_sites_renew_after_each_machines_upgrade(center, release):
         if machine is not center.kms:
             machine.shell(code_block("upgrade.md", "service nginx upgrade"))
             machine.shell(code_block("upgrade.md", "sync --dry-run"))
+        assert verdict(center) == "still-failing"
+        if machine is center.kms:
+            finish_rotation(center)
         renew_both_sites(center)
     center.servers["web1"].shell("systemctl is-active kms-nginx-sync.timer; systemctl is-enabled kms-nginx-files")
     for web in center.servers.values():
@@ -189,13 +228,11 @@ def test_sites_renew_after_each_machines_upgrade(center, release):
 
 
 def test_the_further_steps_leave_no_warning(center):
-    center.kms.shell(inline_code("upgrade.md", "kmsctl renewer setup") + " --imported-keys replace")
-    for web in center.servers.values():
-        web.shell(inline_code("upgrade.md", "kmsctl nginx adopt") + " --yes")
-    renew_both_sites(center)
-    center.kms.shell("systemctl start kmsd-backup")
+    center.kms.shell("systemctl enable kmsd; systemctl start kms-status.timer kmsd-backup")
+    center.kms.shell(f"install -D -m 0600 {DATA}/master.key /safe/master.key")
+    center.kms.shell(code_block("backup.md", "kmsd test-backup"))
     center.run_timers()
-    assert "3 current" in center.kms.shell(f"kmsctl site list {WWW}")
+    assert "3 current" in center.kms.shell(f"kmsctl site list {WWW}") and verdict(center) == "recovered"
     for machine in center.order:
         assert "warning" not in machine.shell("kmsctl status")
 
