@@ -52,6 +52,10 @@ $(if $(MISSPELLED),$(error There is no variable $(MISSPELLED). Set SHARD, RESUME
 BENCH_PROGRAMS := load request sign listing handshakes quic_handshakes distance
 SWIFT_FILES := Sources Tests Benchmarks/shortcuts Package.swift
 MAN := docs/man
+# The installed manual has all pages in one folder, because messages name a page without its folder.
+MANUAL_FOLDERS := kms|operate|recipes|reference|develop
+# Released versions have installed these pages. Each is now a link to the page that has its subject.
+MERGED_PAGES := kmsctl:keys kubernetes:container ml-dsa:mechanisms sizing:async timing:troubleshooting x509-ca:agents
 
 # The module's place does not follow PREFIX: openssl.cnf and every PKCS#11 program name it in full.
 MODULE_DIR := /usr/lib/kms-pkcs11
@@ -163,11 +167,11 @@ man: venv
 
 # Run this after a change to a command's help.
 reference: quick-products
-	$(PYTHON) docs/man/commands.py $(QUICK)/kmsctl docs/kmsctl-commands.md
-	$(PYTHON) docs/man/commands.py $(QUICK)/kmsd docs/kmsd-commands.md
+	$(PYTHON) docs/man/commands.py $(QUICK)/kmsctl docs/reference/kmsctl-commands.md
+	$(PYTHON) docs/man/commands.py $(QUICK)/kmsd docs/reference/kmsd-commands.md
 	@$(MAKE) --no-print-directory man
 
-# The pictures of docs/console.md, from a KMS that is filled for them.
+# The pictures of docs/kms/console.md, from a KMS that is filled for them.
 pictures: test-all-packages products venv-all
 	PYTHONPATH=Tests/Integration/support .venv/bin/python Tests/Integration/kmsd/console/pictures.py $(BUILT)
 
@@ -389,10 +393,13 @@ install-kms-pkcs11: check-libkms_pkcs11.so
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/tmpfiles.d pkcs11-conf/tmpfiles.d/kms-pkcs11.conf
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/systemd/nginx.service.d \
 		pkcs11-conf/systemd/nginx.service.d/kms-pkcs11.conf
-	$(call install-text,$(SAMPLES)/doc,docs/*.md docs/kmsd-openapi.yaml)
-	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/doc/console docs/console/*.webp
+	$(call install-text,$(SAMPLES)/doc,docs/*.md docs/*/*.md docs/kmsd-openapi.yaml)
+	sed -Ei -e 's#\]\((\.\./)?($(MANUAL_FOLDERS))/#](#g' -e 's#\]\(\.\./([a-z0-9-]+\.)#](\1#g' -e 's#\]\(\.\./\.\./#](../#g' \
+		$$(find $(DESTDIR)$(SAMPLES)/doc -name '*.md' -type f)
+	for pair in $(MERGED_PAGES); do ln -sf $${pair#*:}.md $(DESTDIR)$(SAMPLES)/doc/$${pair%:*}.md; done
+	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/doc/console docs/kms/console/*.webp
 	$(INSTALL) -D -m 0644 -t $(DESTDIR)$(SAMPLES)/Benchmarks Benchmarks/*.md Benchmarks/handshakes.svg
-	sed -i 's|(\.\./docs/|(../doc/|g' $(DESTDIR)$(SAMPLES)/Benchmarks/*.md
+	sed -Ei 's#\(\.\./docs/(($(MANUAL_FOLDERS))/)?#(../doc/#g' $(DESTDIR)$(SAMPLES)/Benchmarks/*.md
 	$(call install-text,$(PREFIX)/share/man/man5,docs/man/*.5)
 	$(INSTALL_NOTICES)
 

@@ -26,7 +26,7 @@ let package = Package(
         .package(url: "https://github.com/hummingbird-project/hummingbird", exact: "2.28.1"),
         .package(url: "https://github.com/swift-server/swift-service-lifecycle", exact: "2.13.0"),
     ] + IndirectPackages.dependencies,
-    // docs/architecture.md draws the targets.
+    // docs/develop/architecture.md draws the targets.
     targets: [
         // C: system libraries, and what Swift cannot express.
         .systemLibrary(name: "CPKCS11", path: "Include"),

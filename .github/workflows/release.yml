@@ -1,4 +1,4 @@
-# A tag creates a draft release. It is unsigned, so that no signing key is stored here. docs/development.md says how to
+# A tag creates a draft release. It is unsigned, so that no signing key is stored here. docs/develop/development.md says how to
 # sign and publish it.
 name: Release
 on:

@@ -42,7 +42,7 @@ end
 -- The text of a link is followed by the manual page or the file that it leads to. A link within the page is plain text.
 local function reference(link)
   if link.target:match "^https?:" then return end
-  local page = link.target:match "^([%w-]+%.md)"
+  local page = link.target:match "([%w-]+%.md)"
   if not page then return link.content end
   local place = manual[page] and manual[page][1] .. "(" .. manual[page][2] .. ")" or page
   return link.content .. { pandoc.Space(), pandoc.Str "(", pandoc.Strong(place), pandoc.Str ")" }
@@ -80,9 +80,21 @@ local function read(path)
   return text
 end
 
+-- A page's path below the folder of the manual.
+local function find(page)
+  for _, folder in ipairs { "", "kms/", "operate/", "recipes/", "reference/" } do
+    local file = io.open(arg[1] .. "/" .. folder .. page, "r")
+    if file then
+      file:close()
+      return folder .. page
+    end
+  end
+  error("there is no page " .. page)
+end
+
 local function convert(page, entry)
-  local source = read(arg[1] .. "/" .. page)
-  if entry[4] then source = source .. read(arg[1] .. "/" .. entry[4]):match "\n## .*" end
+  local source = read(arg[1] .. "/" .. find(page))
+  if entry[4] then source = source .. read(arg[1] .. "/" .. find(entry[4])):match "\n## .*" end
   local document = pandoc.read(source, "gfm")
   local title = table.remove(document.blocks, 1)
   local body = document:walk { Table = entries, Link = reference, Header = heading }.blocks
@@ -94,7 +106,7 @@ local function convert(page, entry)
   local options = { template = pandoc.template.compile(pandoc.template.default "man"), wrap_text = "none" }
   local text = pandoc.write(pandoc.Pandoc(blocks, meta), "man", options)
   local file = assert(io.open(arg[2] .. "/" .. entry[1] .. "." .. entry[2], "w"))
-  file:write('.\\" Made from docs/' .. page .. ": change that page, then run `make man`.\n")
+  file:write('.\\" Made from docs/' .. find(page) .. ": change that page, then run `make man`.\n")
   file:write(text)
   file:close()
 end

@@ -1,4 +1,4 @@
-# NGINX with its keys in OpenBao or Vault, and no secret. See docs/container.md.
+# NGINX with its keys in OpenBao or Vault, and no secret. See docs/recipes/container.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: web

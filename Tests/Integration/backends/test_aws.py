@@ -10,7 +10,7 @@ from clients.pkcs11_tool import PKCS11Tool
 from debian_roots import program_of
 from kms import toml
 from module_host import PRIVATE, ModuleHost
-from pages import FOLDER, blocks
+from pages import blocks, page_file
 from platforms.libraries import OLD_LIBCURLS, with_libcurl
 from processes import PATIENCE, clean_environment, output_of, run, wait_until
 from services.aws_kms import ACCESS_KEY, AWSKMS, NO_METADATA, Metadata, refusal
@@ -335,9 +335,9 @@ def test_a_key_is_imported(aws, tool, tmp_path, algorithm):
 @pytest.mark.slow
 def test_the_documented_policy(aws):
     """What a server asks for is what the page allows."""
-    policies = [json.loads(block.text) for block in blocks(FOLDER / "aws-kms.md") if "Statement" in block.text]
+    policies = [json.loads(block.text) for block in blocks(page_file("aws-kms.md")) if "Statement" in block.text]
     allowed = {action for policy in policies for statement in policy["Statement"] for action in statement["Action"]}
-    text = (FOLDER / "aws-kms.md").read_text()
+    text = page_file("aws-kms.md").read_text()
     more = set(re.findall(r"`(kms:\w+)`", text))
     used = {f"kms:{operation}" for operation in aws.operations}
     assert used <= allowed | more

@@ -11,7 +11,7 @@ from two_slots import running, two  # noqa: F401
 from certificates import HOST
 from clients.tls_client import Traffic, handshakes
 from module_host import ModuleHost
-from pages import FOLDER, blocks
+from pages import blocks, page_file
 from processes import clean_environment, output_of, run, wait_until
 from services.aws_kms import NO_METADATA
 from tls_material import written
@@ -207,7 +207,7 @@ def check(binaries, tmp_path, text: str):
 
 @pytest.mark.slow
 def test_the_examples_of_the_manual(binaries, two, tmp_path):
-    examples = [block.text for block in blocks(FOLDER / "failover.md") if block.section == "Fallback"]
+    examples = [block.text for block in blocks(page_file("failover.md")) if block.section == "Fallback"]
     assert len(examples) == 2
     for text in examples:
         text = re.sub(r"/etc/kms-pkcs11/\w+-key", str(two.credentials[0]), text).replace(

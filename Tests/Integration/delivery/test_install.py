@@ -1,6 +1,7 @@
 """`make install` puts a working module, programs and samples where install.md says."""
 
 import os
+import re
 from pathlib import Path
 
 import pytest
@@ -30,10 +31,16 @@ def test_install(root, binaries, module_env, kms, tmp_path):
                    "nginx/keyval.conf",
                    "nginx/variable-certificates.conf", "nginx/nginx", "agent/agent-hosts.toml", "p11-kit/kms-pkcs11.module",
                    "systemd/nginx.service.d/kms-pkcs11.conf",
-                   "doc/kmsd-openapi.yaml", *(f"doc/{page.name}" for page in (root / "docs").glob("*.md"))):
+                   "doc/kmsd-openapi.yaml"):
         source = root / "docs" / sample[4:] if sample.startswith("doc/") else root / "pkcs11-conf" / sample
         text = source.read_text()
         assert installed(f"usr/share/kms-pkcs11/{sample}").read_text() == text
+    # The installed manual has no folders, so only its links differ.
+    for page in (root / "docs").rglob("*.md"):
+        texts = (installed(f"usr/share/kms-pkcs11/doc/{page.name}").read_text(), page.read_text())
+        assert len({re.sub(r"\]\([^)]*\)", "]", text) for text in texts}) == 1, page.name
+    for former in ("kmsctl", "kubernetes", "ml-dsa", "sizing", "timing", "x509-ca"):
+        assert installed(f"usr/share/kms-pkcs11/doc/{former}.md").read_text()
     source = installed("usr/share/kms-pkcs11/nginx/module")
     run("diff", "--recursive", root / "Sources/NginxModule", source)
     assert os.access(source / "build", os.X_OK)

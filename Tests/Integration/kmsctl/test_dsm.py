@@ -9,7 +9,7 @@ import pytest
 from interface import commands
 from kms import P256_KEY
 from module_host import ModuleHost
-from pages import FOLDER, rows
+from pages import page_file, rows
 from processes import run
 from services.dsm_api import Violation, published_api
 from services.dsm_proxy import CHOSEN_PASSWORD, KMSD_ONLY_COMMANDS, DSMProxy, is_use_of
@@ -187,7 +187,7 @@ def test_the_page_lists_the_commands_that_only_kmsd_supports(at_dsm, dsm, kms, t
 
 
 def test_the_manual_lists_the_refused_commands():
-    assert {row[0] for row in rows(FOLDER / "dsm.md", "only kmsd supports")} == KMSD_ONLY_COMMANDS
+    assert {row[0] for row in rows(page_file("dsm.md"), "only kmsd supports")} == KMSD_ONLY_COMMANDS
 
 
 def test_enrollment_is_refused(at_dsm, kms):

@@ -7,7 +7,7 @@ import pytest
 
 from certificates import HOST
 from packages import build_packages
-from pages import FOLDER, code_block, examples, inline_code
+from pages import code_block, examples, inline_code, page_file
 from platforms.layouts import NGINX_ORG, RED_HAT, UBUNTU
 from platforms.simulation import Simulation, System
 from processes import run
@@ -25,7 +25,7 @@ SYSTEMS = [
     System("Amazon Linux 2023", "amzn fedora", RED_HAT, "3.2.1", "8.12.1", "1.26", "1.29.2"),
     System("nginx.org", "debian", NGINX_ORG, "3.5.9", "8.12.1", "1.29.2", "1.30.0"),
 ]
-MODULE_PAGE = FOLDER / "pkcs11.md"
+MODULE_PAGE = page_file("pkcs11.md")
 LOGIN = "kmsctl login --user admin@localhost --endpoint https://localhost:8443 --ca-file"
 SITE = f"""server {{
     listen 80;

@@ -37,7 +37,7 @@ def test_each_recipe_and_sample_excludes_it(root):
         for pattern in ("*/*.conf", "*/*.cfg", "container/*/*.conf")
         for path in folder.glob(pattern)
     }
-    for page in [root / "README.md", *root.glob("docs/*.md")]:
+    for page in [root / "README.md", *root.glob("docs/**/*.md")]:
         texts |= {f"{page}, block {n}": block for n, block in enumerate(page.read_text().split("```")[1::2], 1)}
     servers = {name: text for name, text in texts.items() if TLS_SERVER.search(text)}
     assert servers

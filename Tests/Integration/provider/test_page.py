@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from pages import FOLDER, examples, procedure
+from pages import examples, page_file, procedure
 from processes import run, wait_until
 from reader import reader_of_the_pages
 from samples import engines_directory
@@ -51,7 +51,7 @@ def test_cloudhsm(reader):
 
 def test_our_provider(reader):
     """Debian 12 has no pkcs11-provider."""
-    steps = examples(FOLDER / "provider.md", "Setup")
+    steps = examples(page_file("provider.md"), "Setup")
     text = reader.do(steps, "/root/nginx")
     assert "Certificate request self-signature ok" in text
 
@@ -59,7 +59,7 @@ def test_our_provider(reader):
 def test_haproxy_in_front_of_nginx(reader):
     # HAProxy's unit needs the system log, which the machine lacks.
     reader.shell("touch /dev/log; systemctl stop nginx")
-    text = reader.do(examples(FOLDER / "provider.md", "Set up HAProxy"), "/root/nginx")
+    text = reader.do(examples(page_file("provider.md"), "Set up HAProxy"), "/root/nginx")
     assert "The private key of this page is in the KMS. You are 127.0.0.1." in text
     for protocol in ("--http1.1", "--http2"):
         assert PAGE in reader.shell(f"curl {protocol} --cacert ca.crt https://www.example.com/", "/root/nginx")

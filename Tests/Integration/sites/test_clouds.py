@@ -19,7 +19,7 @@ from managed import CLOUDS, Manager, full_access, kind, pem
 
 from certificates import HOST
 from kms import toml
-from pages import FOLDER, code_block, examples, shown_output, shows
+from pages import code_block, examples, page_file, shown_output, shows
 from processes import clean_environment, output_of, run
 from services.aws_account import OWN_ACCOUNT
 from services.aws_kms import REGION
@@ -91,7 +91,7 @@ def test_the_recipe_of_the_page(web, backend, binaries, pebble, tmp_path):
         assert shows(output, shown_output(step)), output
         return output
 
-    steps = examples(FOLDER / PAGES[kind(backend)], "Adopt running sites")
+    steps = examples(page_file(PAGES[kind(backend)]), "Adopt running sites")
     printing, *grants, settings, saving, adoption, check = steps
     _, *parts = re.split(r"(?m)^# (\S+): .*\n", follow(printing))
     documents = dict(zip(parts[::2], parts[1::2], strict=True))

@@ -11,7 +11,7 @@ from fleet import backends, metrics
 from managed import CLOUDS, VERSIONED, kind
 
 from certificates import HOST
-from pages import FOLDER
+from pages import page_file
 from processes import output_of, run
 from tls_material import DAY, NOW, make_ca
 
@@ -46,7 +46,7 @@ def test_renewals_fail_no_handshake(fleet, size):
 def test_the_manual_lists_the_metrics(site):
     site.renew()
     values = metrics(site.metrics) | metrics(site.add_server().metrics)
-    documented = re.findall(r"`(kms_(?:renewal|deploy)_\w+)", (FOLDER / "monitoring.md").read_text())
+    documented = re.findall(r"`(kms_(?:renewal|deploy)_\w+)", page_file("monitoring.md").read_text())
     assert set(values) == set(documented)
 
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import cryptoki as ck
 
-DOCUMENTS = Path(__file__).parents[3] / "docs"
+DOCUMENTS = Path(__file__).parents[3] / "docs/reference"
 
 ROLES = {
     "encrypt": ck.CKF_ENCRYPT,

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from clients.tls_client import Traffic, both_versions
 from kms import Binaries
-from pages import FOLDER, SHELL, blocks, shown_output, shows
+from pages import SHELL, blocks, page_file, shown_output, shows
 from processes import wait_until
 from reader import ENVIRONMENT, Operator, reader_of_the_pages
 from services.data_center import KMS_ADDRESS, DataCenter, network
@@ -45,7 +45,7 @@ class Machines(DataCenter):
         `changes` replaces the page's example values, in both blocks.
         """
         section, _, words = words.rpartition(": ")
-        found = blocks(FOLDER / page)
+        found = blocks(page_file(page))
         (step,) = [
             block
             for block in found

@@ -10,6 +10,13 @@ ROOT = Path(__file__).resolve().parents[3]
 FOLDER = ROOT / "docs"
 README = ROOT / "README.md"
 SHELL = "sh"
+MANUAL_PAGES = sorted(FOLDER.rglob("*.md"))
+
+
+def page_file(name: str) -> Path:
+    """A page's name is unique among the folders, because messages and the installed manual have no folder."""
+    (path,) = [page for page in MANUAL_PAGES if page.name == name]
+    return path
 
 
 @dataclass(frozen=True)
@@ -64,7 +71,7 @@ def examples(page: Path, section: str | None = None) -> list[Block]:
 
 def shown_output(step: Block) -> str:
     """The output that the page shows right after a step; empty if there is none."""
-    return "".join(block.text for block in blocks(FOLDER / step.place.partition(":")[0]) if block.is_output_of(step))
+    return "".join(block.text for block in blocks(page_file(step.place.partition(":")[0])) if block.is_output_of(step))
 
 
 def shows(output: str, shown: str) -> bool:
@@ -84,18 +91,18 @@ def code_block(page: str, words: str) -> str:
 
 def inline_code(page: str, words: str) -> str:
     """The first code span of a page that begins with these words."""
-    found = re.search(rf"`({re.escape(words)}[^`]*)`", " ".join((FOLDER / page).read_text().split()))
+    found = re.search(rf"`({re.escape(words)}[^`]*)`", " ".join(page_file(page).read_text().split()))
     assert found, f"{page} has no code that begins with {words}"
     return found[1]
 
 
 def procedure(page: str, words: str) -> list[Block]:
     """The examples of the section in which a block contains these words."""
-    return examples(FOLDER / page, _block_with(page, words).section)
+    return examples(page_file(page), _block_with(page, words).section)
 
 
 def _block_with(page: str, words: str) -> Block:
-    found = [block for block in blocks(FOLDER / page) if words in block.text]
+    found = [block for block in blocks(page_file(page)) if words in block.text]
     assert found, f"{page} has no block with {words}"
     return found[0]
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from certificates import Authority, make_rsa_key, public_half
 from kms import Binaries
-from pages import FOLDER, ROOT, Block, examples, procedure
+from pages import ROOT, Block, examples, page_file, procedure
 from processes import clean_environment, output_of, run
 from systemd_machine import SystemdMachine
 
@@ -107,7 +107,7 @@ class Reader(Operator):
 
     def follow(self, page: str, without: tuple[str, ...] = (), **environment: str) -> str:
         """Follows a page in a folder with the site's files. `without` names headings to skip."""
-        steps = [step for step in examples(FOLDER / f"{page}.md") if step.section not in without]
+        steps = [step for step in examples(page_file(f"{page}.md")) if step.section not in without]
         assert steps, f"{page}.md has no examples"
         return self._do_with_site(steps, f"/root/{page}", **environment)
 

@@ -3,13 +3,13 @@
 import itertools
 import re
 
-from pages import FOLDER, blocks, examples, inline_code, shown_output, shows
+from pages import blocks, examples, inline_code, page_file, shown_output, shows
 from reader import ENVIRONMENT, Operator
 
 
 def follow_tutorial(server: Operator) -> None:
     environment = {name: value for name, value in ENVIRONMENT.items() if "PASSWORD" not in name}
-    for step, following in itertools.pairwise(blocks(FOLDER / "tutorial.md")):
+    for step, following in itertools.pairwise(blocks(page_file("tutorial.md"))):
         if not step.language:
             continue
         script = f"exec 2>&1; cd /root\n{step.script}"
@@ -22,7 +22,7 @@ def follow_tutorial(server: Operator) -> None:
 
 def try_the_module(shell) -> None:
     """`shell` runs one script, because the steps share their variables and a background job."""
-    page = FOLDER / "pkcs11.md"
+    page = page_file("pkcs11.md")
     steps = list(itertools.takewhile(lambda step: step.section != "Make it permanent", examples(page)))
     ending = [inline_code(page.name, "./kmsctl doctor"), inline_code(page.name, "kill"), "wait"]
     script = "\n".join(["set +x; exec 2>&1", *(f"{step.script}echo END OF STEP" for step in steps), *ending])

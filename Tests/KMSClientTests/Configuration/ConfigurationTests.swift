@@ -298,7 +298,7 @@ private let privateKey = TestIdentity.privateKey
 
     /// The tables of configuration.md have every key that the reader knows, with its values and default, and no other.
     @Test func theDocumentation() throws {
-        let page = try installed("docs/configuration.md")
+        let page = try installed("docs/reference/configuration.md")
         var described: [String: String] = [:]
         for line in page.components(separatedBy: "\n") where line.hasPrefix("| `") {
             let cells = line.replacingOccurrences(of: "`", with: "").components(separatedBy: "|")

@@ -1,4 +1,4 @@
-# kmsd, a small KMS, with kmsctl. `make image` builds it; docs/container.md says how to run it.
+# kmsd, a small KMS, with kmsctl. `make image` builds it; docs/recipes/container.md says how to run it.
 FROM debian:12-slim
 
 RUN apt-get update \

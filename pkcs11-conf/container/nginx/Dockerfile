@@ -1,4 +1,4 @@
-# NGINX with private keys in a KMS. `make image` builds it; docs/container.md says how to run it.
+# NGINX with private keys in a KMS. `make image` builds it; docs/recipes/container.md says how to run it.
 FROM debian:12-slim AS base
 
 # The module needs libcurl4 and libstdc++6, and renewal needs lego.

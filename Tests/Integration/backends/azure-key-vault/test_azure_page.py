@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.asymmetric.padding import PKCS1v15
 
 import cryptoki as ck
 from clients.tls_client import both_versions, handshakes
-from pages import FOLDER, blocks, code_block, rows
+from pages import blocks, code_block, page_file, rows
 from services.azure_key_vault import ACTIONS, SIGNER
 from services.custom_nginx import CustomNginx, http
 from services.pebble import Pebble
@@ -19,7 +19,7 @@ from tls_material import key_der, make_ca, written
 
 pytestmark = pytest.mark.slow
 
-PAGE = FOLDER / "azure.md"
+PAGE = page_file("azure.md")
 
 
 def block(start: str, page=PAGE) -> str:
@@ -44,7 +44,7 @@ def test_setup(vault, slot, binaries, nginx_module, authority, tmp_path, pauses)
 
     env = slot.environment() | {"OPENSSL_MODULES" if pauses else "OPENSSL_ENGINES": str(tmp_path)}
     nginx = CustomNginx(tmp_path / "nginx", env, nginx_module if pauses else None)
-    site = block("# /etc/nginx/conf.d/www.conf", FOLDER / "manual-setup.md")
+    site = block("# /etc/nginx/conf.d/www.conf", page_file("manual-setup.md"))
     site = site.replace("443", f"127.0.0.1:{nginx.port}").replace("/etc/nginx", str(tmp_path))
     nginx.configure(("" if pauses else "ssl_engine kms;") + http(site), workers=2)
     vault.api.calls.clear()

@@ -1,4 +1,4 @@
-"""docs/google.md: its configuration, permissions, commands and NGINX lines, with real handshakes."""
+"""docs/kms/google.md: its configuration, permissions, commands and NGINX lines, with real handshakes."""
 
 import re
 import shlex
@@ -12,7 +12,7 @@ from google_slot import HMAC, MESSAGE, OAEP, P256, PKCS1, PSS, RAW, cached_key
 
 import cryptoki as ck
 from certificates import HOST
-from pages import FOLDER, blocks, rows
+from pages import blocks, page_file, rows
 from processes import run
 from services.custom_nginx import PAGE as BODY
 from services.custom_nginx import CustomNginx, http
@@ -24,7 +24,7 @@ from tls_material import written
 
 pytestmark = pytest.mark.slow
 
-PAGE = FOLDER / "google.md"
+PAGE = page_file("google.md")
 KEY = "www-example-com"
 ROLES = {"roles/cloudkms.signerVerifier": SIGNER_VERIFIER}
 PERMISSIONS = {task: {f"cloudkms.{name}" for name in names.split(", ")} for task, names in rows(PAGE, "task")}
@@ -50,7 +50,7 @@ def follow_setup(slot, authority, algorithm: str | None = None):
     key, role = re.search(r"binding (\S+) .* --role (\S+)", example(slot, "add-iam-policy-binding")).groups()
     slot.use("metadata", Principal(set(ROLES[role]), key))
     slot.configure(**tomllib.loads(example(slot, "keys =")))
-    for command in commands(slot, "--domain www.example.com --output", FOLDER / "manual-setup.md"):
+    for command in commands(slot, "--domain www.example.com --output", page_file("manual-setup.md")):
         slot.kmsctl(*command)
     csr = x509.load_pem_x509_csr((slot.folder / "www.csr").read_bytes())
     assert csr.is_signature_valid
@@ -64,7 +64,7 @@ def site(slot, nginx_module):
     nginx = CustomNginx(slot.folder / "nginx", slot.env | {"OPENSSL_MODULES": str(slot.folder)}, nginx_module)
 
     def configure(lines: str = "") -> CustomNginx:
-        server = example(slot, "# /etc/nginx/conf.d/www.conf", FOLDER / "manual-setup.md")
+        server = example(slot, "# /etc/nginx/conf.d/www.conf", page_file("manual-setup.md"))
         server = server.replace("443 ssl;", f"127.0.0.1:{nginx.port} ssl; {lines}")
         return nginx.configure(http(server), workers=2)
 
@@ -154,7 +154,7 @@ def test_renewal(google, slot, authority):
     follow_setup(slot, authority)
     # The site starts without a certificate: Pebble's would be a downgrade from another CA's.
     (slot.folder / "www.crt").unlink()
-    renew, deploy = commands(slot, "--chain-file", FOLDER / "manual-setup.md")
+    renew, deploy = commands(slot, "--chain-file", page_file("manual-setup.md"))
     rotator = set(re.search(r"--permissions (\S+)", example(slot, "roles create"))[1].split(","))
     assert rotator == PERMISSIONS["rotate"]
     with Pebble(slot.folder / "pebble") as pebble:

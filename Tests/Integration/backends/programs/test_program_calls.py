@@ -8,7 +8,7 @@ from managed import kind
 
 import cryptoki as ck
 from module_host import PRIVATE, PUBLIC, ModuleHost
-from pages import FOLDER, rows
+from pages import page_file, rows
 from processes import run
 
 pytestmark = pytest.mark.slow
@@ -75,7 +75,7 @@ def test_the_table_of_the_manual(start, configure, backend, public_keys, authori
         has_id and start(token).find(id="0a", kind=PRIVATE),
         not run(*tool, *certificate, env=token.env, check=False).returncode,
     ]
-    stated = [row[COLUMNS[kind(backend)]] for row in rows(FOLDER / "programs.md", "operation")]
+    stated = [row[COLUMNS[kind(backend)]] for row in rows(page_file("programs.md"), "operation")]
     assert [cell.startswith("yes") for cell in stated] == list(map(bool, found))
 
 

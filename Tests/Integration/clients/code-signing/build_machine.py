@@ -7,12 +7,12 @@ from any_backend import make_backend
 
 from certificates import Authority
 from kms import Binaries, toml
-from pages import FOLDER, examples
+from pages import examples, page_file
 from processes import run
 from reader import Reader, reader_of_the_pages
 from systemd_machine import SystemdMachine
 
-PAGE = FOLDER / "code-signing.md"
+PAGE = page_file("code-signing.md")
 PROJECT = "/root/project"
 CREDENTIAL = "/etc/kms-pkcs11/build-key"
 UNSIGNED_FILES = """

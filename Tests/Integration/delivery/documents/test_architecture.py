@@ -1,10 +1,10 @@
-"""The source tree is what docs/architecture.md says."""
+"""The source tree is what docs/develop/architecture.md says."""
 
 import re
 
-from pages import FOLDER, ROOT
+from pages import ROOT, page_file
 
-PAGE = (FOLDER / "architecture.md").read_text()
+PAGE = page_file("architecture.md").read_text()
 SOURCES = ROOT / "Sources"
 DEPENDENCIES = {
     target: re.findall(r"`(\w+)`", uses)

@@ -9,7 +9,7 @@ from managed import pem
 from certificates import HOST
 from clients.tls_client import both_versions
 from guides import ASKS, Machines
-from pages import FOLDER, SHELL, blocks, code_block, examples, inline_code
+from pages import SHELL, blocks, code_block, examples, inline_code, page_file
 from processes import wait_until
 from services.data_center import KMS_ADDRESS
 from services.page_cluster import PageCluster
@@ -60,7 +60,7 @@ def with_pebble(center) -> dict[str, str]:
 
 
 def assert_has_run(center, page: str, section: str, but: str | None = None):
-    steps = [step for step in examples(FOLDER / page, section) if step.language == SHELL]
+    steps = [step for step in examples(page_file(page), section) if step.language == SHELL]
     assert steps and [step.place for step in steps if step.place not in center.followed] == [
         step.place for step in steps if but and but in step.text
     ]
@@ -72,7 +72,7 @@ def test_a_key_file_and_a_bought_certificate(center):
     first = seller.set_up_site()
     for words in ("kmsd init", "key import"):
         center.follow(web, page, f"{section}: {words}")
-    web.do([step for step in examples(FOLDER / page, section) if step.language == "toml"])
+    web.do([step for step in examples(page_file(page), section) if step.language == "toml"])
     lines = code_block(page, "label_www;\nssl_ciphers")
     web.machine.write(SITE, re.sub("ssl_certificate_key.*\n", lines, web.machine.read(SITE)))
     for words in ("restart nginx", "kmsctl audit"):
@@ -143,7 +143,7 @@ def test_a_new_name_for_kmsd(center):
     first = center.serial(web, HOST)
 
     names, log_in, add, adopt = (
-        block.text for block in blocks(FOLDER / page) if block.section == "Change kmsd's address"
+        block.text for block in blocks(page_file(page)) if block.section == "Change kmsd's address"
     )
     for machine in (kms, web):
         machine.shell(f"echo {KMS_ADDRESS} keys.example.com >>/etc/hosts")

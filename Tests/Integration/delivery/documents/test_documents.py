@@ -4,15 +4,24 @@ import re
 import sys
 import tomllib
 
-from pages import FOLDER, README, ROOT, blocks, links, rows
+from pages import FOLDER, MANUAL_PAGES, README, ROOT, blocks, links, page_file, rows
 from processes import clean_environment, run
 
-PAGES = [README, *sorted(FOLDER.glob("*.md"))]
+PAGES = [README, *MANUAL_PAGES]
 
 
 def test_the_readme_begins_with_the_backends_and_tested_commands():
     introduction = README.read_text().partition("\n## ")[0]
-    for text in ("OpenBao", "Vault", "AWS KMS", "Fortanix DSM", "kmsd", "make demo", "make test", "docs/security.md"):
+    for text in (
+        "OpenBao",
+        "Vault",
+        "AWS KMS",
+        "Fortanix DSM",
+        "kmsd",
+        "make demo",
+        "make test",
+        "docs/operate/security.md",
+    ):
         assert text in introduction
     first_screen = "\n".join(introduction.splitlines()[:24])
     for text in ("make client", ".build/release/libkms_pkcs11.so", "PIN", "MODULE_PATH", "docs/pkcs11.md"):
@@ -20,12 +29,12 @@ def test_the_readme_begins_with_the_backends_and_tested_commands():
     # The tests run these lines as part of the pages.
     for block, page in zip(blocks(README)[1:3], ("pkcs11.md", "nginx.md"), strict=True):
         for line in block.text.splitlines():
-            assert line.partition("#")[0].strip() in (FOLDER / page).read_text()
+            assert line.partition("#")[0].strip() in page_file(page).read_text()
 
 
 def test_the_index_has_every_page():
     assert "docs/index.md" in links(README)
-    linked = {link.partition("#")[0] for link in links(FOLDER / "index.md")}
+    linked = {link.partition("#")[0].rpartition("/")[2] for link in links(page_file("index.md"))}
     assert {page.name for page in PAGES[1:]} - linked == {"index.md"}
 
 
@@ -67,7 +76,7 @@ def test_manual_pages_are_clean():
 
 def test_the_command_reference_is_the_help(binaries, tmp_path):
     for program in (binaries.kmsctl, binaries.kmsd):
-        kept = (FOLDER / f"{program.name}-commands.md").read_text()
+        kept = page_file(f"{program.name}-commands.md").read_text()
         page = tmp_path / program.name
         page.write_text(kept + "An outdated line.\n")
         run(sys.executable, FOLDER / "man/commands.py", program, page)
@@ -80,13 +89,13 @@ def test_settings_of_kmsd(binaries):
     known = dict(re.findall(r"(?m)^(\S+) = (.+?)  # default$", shown))
     known |= {name: "none" for name in re.findall(r"(?m)^# (\S+) is not set$", shown)}
     assert len(known) > 20 and tomllib.loads(shown)
-    assert {name: default for name, default, _ in rows(FOLDER / "kmsd.md", "setting")} == known
+    assert {name: default for name, default, _ in rows(page_file("kmsd.md"), "setting")} == known
 
 
 def test_the_states_of_a_site():
     source = (ROOT / "Sources/Shared/KMSFleet/Health/FindingKind.swift").read_text().partition("// This machine.")[0]
     states = {text or name for name, text in re.findall(r'(?m)^    case (\w+)(?: = "(.+)")?$', source)}
-    assert {name for row in rows(FOLDER / "status.md", "state") for name in row[0].split(", ")} == states - {
+    assert {name for row in rows(page_file("status.md"), "state") for name in row[0].split(", ")} == states - {
         "unrenewed",
         "step-failed",
     }

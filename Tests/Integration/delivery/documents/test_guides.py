@@ -9,7 +9,7 @@ from managed import pem
 
 from clients.tls_client import both_versions
 from guides import Machines
-from pages import FOLDER, SHELL, blocks, code_block
+from pages import SHELL, blocks, code_block, page_file
 from processes import wait_until
 from services.data_center import KMS_ADDRESS, network
 from services.openbao import Cluster
@@ -532,6 +532,8 @@ def test_the_move_to_a_cluster(center):
 
 
 def test_every_command_has_run(center):
-    steps = [block for page in (SITES, SELF, EMERGENCIES) for block in blocks(FOLDER / page) if block.language == SHELL]
+    steps = [
+        block for page in (SITES, SELF, EMERGENCIES) for block in blocks(page_file(page)) if block.language == SHELL
+    ]
     # sites/fleet/test_one_machine.py has the mail server.
     assert {block.place for block in steps if block.section != "Other services"} - center.followed == set()

@@ -5,7 +5,7 @@ import re
 import pytest
 
 from guides import ASKS
-from pages import FOLDER, examples, shown_output, shows
+from pages import examples, page_file, shown_output, shows
 
 pytestmark = pytest.mark.slow
 
@@ -14,7 +14,7 @@ def test_the_life_of_a_key(reader):
     reader.start_kmsd()
     for file in reader.site.iterdir():
         reader.machine("tee", f"/root/{file.name}", input=file.read_bytes())
-    for step in examples(FOLDER / "keys.md"):
+    for step in examples(page_file("keys.md")):
         script = re.sub(f"{ASKS}|^kmsctl key disable.*", r"\g<0> --yes", step.text)
         output = reader.shell(f"exec 2>&1\n{script}")
         assert shows(output, shown_output(step)), f"{step.place} printed:\n{output}"

@@ -4,10 +4,10 @@ import re
 
 import pytest
 
-from pages import FOLDER, README, ROOT, blocks
+from pages import MANUAL_PAGES, README, ROOT, blocks, page_file
 
 CONF = ROOT / "pkcs11-conf"
-PAGES = [README, *sorted(FOLDER.glob("*.md"))]
+PAGES = [README, *MANUAL_PAGES]
 SCRIPTS = [
     path
     for folder in ("demo", "container", "aws/bin", "aws/lib", "agent", "nginx", "systemd", "packaging")
@@ -33,18 +33,18 @@ def grants(path) -> list[str]:
 
 def test_every_app_gets_named_permissions():
     found = [(str(path.relative_to(ROOT)), grant) for path in PAGES + SCRIPTS for grant in grants(path)]
-    assert {"pkcs11-conf/demo/demo", "docs/manual-setup.md"} <= {place for place, _ in found}
+    assert {"pkcs11-conf/demo/demo", "docs/recipes/manual-setup.md"} <= {place for place, _ in found}
     assert [(place, grant) for place, grant in found if "=" not in grant or "MANAGE" in grant.upper()] == []
 
 
-@pytest.mark.parametrize("place", ["pkcs11-conf/demo/demo", "docs/manual-setup.md"])
+@pytest.mark.parametrize("place", ["pkcs11-conf/demo/demo", "docs/recipes/manual-setup.md"])
 def test_a_web_server_only_signs(place):
     apps = [command for command in commands(ROOT / place, "app create|app update") if "create renewal" not in command]
     assert {grant.partition("=")[2] for command in apps for grant in groups(command)} == {"SIGN"}
 
 
 def test_the_key_of_the_ca_has_its_own_group():
-    page = FOLDER / "agents.md"
+    page = page_file("agents.md")
     keys = {command.split()[3]: groups(command) for command in commands(page, "key import|key generate")}
     (own,) = keys.pop("ca")
     assert keys and [own] not in keys.values()

@@ -8,7 +8,7 @@ import shlex
 
 import pytest
 
-from pages import FOLDER, README, SHELL, blocks, examples, procedure
+from pages import README, SHELL, blocks, examples, page_file, procedure
 from processes import run, wait_until
 
 pytestmark = pytest.mark.slow
@@ -64,7 +64,7 @@ def test_manual_setup(reader):
 def test_monitoring(reader):
     settings = "/etc/kms-pkcs11/kms-pkcs11.conf"
     original = reader.machine.read(settings)
-    reader.do([block for block in examples(FOLDER / "kmsd.md") if "[metrics]" in block.text])
+    reader.do([block for block in examples(page_file("kmsd.md")) if "[metrics]" in block.text])
     reader.shell("systemctl restart kmsd; kmsctl login --user admin@localhost")
     assert "All steps pass." in reader.follow("monitoring")
     reader.shell("for _ in $(seq 20); do curl --silent --cacert ca.crt https://www.example.com/; done", "/root/nginx")
@@ -101,7 +101,7 @@ def assert_upgrade_works(reader):
 def test_configuration(reader):
     assert "https://kms.example.com:8443" in reader.follow("configuration")
     reader.follow("failover")
-    for block in examples(FOLDER / "configuration.md") + examples(FOLDER / "failover.md"):
+    for block in examples(page_file("configuration.md")) + examples(page_file("failover.md")):
         if block.language != SHELL:
             reader.shell(f"kmsctl config check {block.path}", MAIL_API_KEY="secret")
 
@@ -185,7 +185,7 @@ def test_approvals(reader):
         create = f"kmsctl user create {person}@example.com --group example-ca=administrator --password-file -"
         reader.shell(f'echo "$KMSCTL_PASSWORD" | {create}')
         reader.shell(f"kmsctl login --user {person}@example.com", KMSCTL_SESSION=f"/root/{person}")
-    (policy, request, decision, result) = (block.text for block in examples(FOLDER / "approvals.md"))
+    (policy, request, decision, result) = (block.text for block in examples(page_file("approvals.md")))
     reader.shell(policy)
     key = re.search(r'"kid" ?: ?"([^"]+)"', reader.shell("kmsctl key show ca --json"))[1]
     number = re.search(r"Approval request (\S+) is PENDING", reader.shell(request.replace("KID", key)))[1]
@@ -203,7 +203,7 @@ def test_console(reader):
     assert "404" in reader.shell(f"{ask} --include https://kms.example.com:8443/console/")
 
 
-@pytest.mark.parametrize("page", [README, FOLDER / "development.md"], ids=lambda page: page.name)
+@pytest.mark.parametrize("page", [README, page_file("development.md")], ids=lambda page: page.name)
 def test_commands_for_developers_exist(root, page):
     """They build and test everything, so they are looked up only."""
     commands = [

@@ -4,10 +4,10 @@ import re
 
 import pytest
 
-from pages import FOLDER, README, ROOT, anchors, links
+from pages import MANUAL_PAGES, README, ROOT, anchors, links
 from processes import clean_environment, run
 
-PAGES = [README, *sorted(FOLDER.glob("*.md")), *sorted((ROOT / "Benchmarks").glob("*.md"))]
+PAGES = [README, *MANUAL_PAGES, *sorted((ROOT / "Benchmarks").glob("*.md"))]
 GENERATED = {"pkcs11-conf/aws/cdk.out"}
 
 
@@ -54,10 +54,11 @@ def test_no_page_has_an_x86_path():
 
 @pytest.mark.slow
 def test_pages_that_messages_and_samples_name():
-    pattern = r"\b[a-z][a-z0-9-]+\.md\b(#[a-z0-9-]+)?"
+    pattern = r"\b[a-z][a-z0-9-]+\.md\b(#[a-z0-9_-]+)?"
     found = run(
         "git", "-c", f"safe.directory={ROOT}", "grep", "-hoIE", pattern, "--", ":!Tests", ":!docs/man", cwd=ROOT
     )
     named = set(found.stdout.decode().split())
     assert len(named) > 30
-    assert [name for name in named if not resolves(FOLDER / "index.md", name)] == []
+    # The installed manual has all pages in one folder.
+    assert [name for name in named if not any(resolves(page, name) for page in MANUAL_PAGES)] == []

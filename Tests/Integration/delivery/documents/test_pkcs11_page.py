@@ -6,7 +6,7 @@ from contextlib import ExitStack
 import pytest
 
 from isolated_host import IsolatedHost
-from pages import FOLDER, examples, inline_code
+from pages import examples, inline_code, page_file
 from processes import wait_until
 from reader import reader_of_the_pages
 from samples import FORTANIX_OPENSSL_CNF
@@ -15,7 +15,7 @@ from tutorial import try_the_module
 
 pytestmark = pytest.mark.slow
 
-PAGE = FOLDER / "pkcs11.md"
+PAGE = page_file("pkcs11.md")
 SERVED = "The private key of this page is in the KMS."
 UNIT = "/lib/systemd/system/nginx.service"
 BUILD = "/home/user/.build-quick/debug"
@@ -150,7 +150,7 @@ def test_from_fortanix(reader, pebble):
     text = reader.shell("cp /etc/fortanix/pkcs11.conf /etc/kms-pkcs11/kms-pkcs11.conf; ! nginx -t")
     assert "/etc/kms-pkcs11/kms-pkcs11.conf, which is read instead of /etc/fortanix/pkcs11.conf" in text
 
-    assert "All steps pass." in reader.do(examples(FOLDER / "vendor-clients.md", "Fortanix"))
+    assert "All steps pass." in reader.do(examples(page_file("vendor-clients.md"), "Fortanix"))
     assert_survives_maintenance(reader, visit)
 
     before = reader.machine.read("/etc/nginx/conf.d/www.conf")

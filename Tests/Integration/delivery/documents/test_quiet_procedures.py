@@ -7,7 +7,7 @@ from cryptography import x509
 from managed import pem
 
 from guides import ASKS, Machines
-from pages import FOLDER, SHELL, blocks, code_block, inline_code
+from pages import SHELL, blocks, code_block, inline_code, page_file
 from tls_material import DAY, NOW, make_ca
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
@@ -63,7 +63,7 @@ def do(center, machine, command: str):
 
 def follow(center, machine, section: str, words: str, **changes: str):
     """Runs a block of the page line by line."""
-    (block,) = [one for one in blocks(FOLDER / PAGE) if one.section == section and words in one.text]
+    (block,) = [one for one in blocks(page_file(PAGE)) if one.section == section and words in one.text]
     center.followed.add(block.place)
     for command in block.text.splitlines():
         for old, new in changes.items():
@@ -205,7 +205,7 @@ def test_removing_an_adopted_site(center):
 def test_every_procedure_has_run(center):
     """The other sections change nothing that status sees."""
     others = ("Check the sites", "Other services")
-    steps = {one.place for one in blocks(FOLDER / PAGE) if one.language == SHELL and one.section not in others}
+    steps = {one.place for one in blocks(page_file(PAGE)) if one.language == SHELL and one.section not in others}
     assert steps - center.followed == set()
 
 

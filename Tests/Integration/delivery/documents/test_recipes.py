@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from pages import FOLDER, ROOT, code_block, examples
+from pages import ROOT, code_block, examples, page_file
 from processes import wait_until
 from reader import reader_of_the_pages
 from samples import FORTANIX_OPENSSL_CNF
@@ -41,7 +41,7 @@ def test_postfix_and_dovecot(reader, tmp_path):
                 wait_until(lambda c=client: reader.machine(*c.split(), input=b"", check=False).returncode == 0, client)
 
     install_mail_server(reader, tmp_path)
-    create, settings, configure, replace = examples(FOLDER / "provider.md", "Postfix and Dovecot")
+    create, settings, configure, replace = examples(page_file("provider.md"), "Postfix and Dovecot")
     reader.do([create])
     reader.shell(issue("mail", "/etc/kms-mail/mail.crt"))
     reader.do([settings, configure])
@@ -73,7 +73,7 @@ def test_squids_unit(reader):
 @pytest.mark.parametrize("can_decrypt", [True, False])
 def test_luks(reader, can_decrypt):
     name = "disk" if can_decrypt else "signer"
-    create, enroll, finish = (step.text.replace("disk", name) for step in examples(FOLDER / "programs.md", "LUKS"))
+    create, enroll, finish = (step.text.replace("disk", name) for step in examples(page_file("programs.md"), "LUKS"))
     if not can_decrypt:
         create = create.replace("--operations ENCRYPT,DECRYPT", "")
     quickly = "--pbkdf pbkdf2 --pbkdf-force-iterations 1000"

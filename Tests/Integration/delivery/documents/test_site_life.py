@@ -8,7 +8,7 @@ import pytest
 
 from clients.tls_client import Traffic, both_versions, connect
 from isolated_host import IsolatedHost
-from pages import FOLDER, blocks, code_block, examples
+from pages import blocks, code_block, examples, page_file
 from processes import wait_until
 from services.page_cluster import PageCluster
 from services.pebble import Pebble
@@ -16,7 +16,7 @@ from services.pebble import Pebble
 pytestmark = pytest.mark.slow
 
 NODES = {f"bao{number}": f"127.0.0.1{number}" for number in (1, 2, 3)}
-MANUAL = FOLDER / "manual-setup.md"
+MANUAL = page_file("manual-setup.md")
 FILE = "/etc/nginx/kms-www-example-com.pem"
 
 
@@ -238,7 +238,7 @@ def test_removing_a_site(reader, pebble):
 
 def test_migration(reader, pebble):
     """The agent keeps polling every second."""
-    page = FOLDER / "migration.md"
+    page = page_file("migration.md")
     cluster = PageCluster(reader, list(NODES.values()))
     cluster.start()
     certificate = wait_until_served(reader, pebble)

@@ -8,7 +8,7 @@ import re
 import pytest
 
 from guides import ASKS
-from pages import FOLDER, examples, inline_code, shown_output, shows
+from pages import examples, inline_code, page_file, shown_output, shows
 from services.bare_server import bare_server, put_packages
 from services.data_center import DataCenter, network
 from services.pebble import Pebble
@@ -39,7 +39,7 @@ def follow(reader, page: str, section: str | None = None, without=(), folder="/r
         "kms.example.com": "first",
         "/etc/letsencrypt/…privkey.pem": "/etc/nginx/www.key",
     }
-    for step in examples(FOLDER / page, section):
+    for step in examples(page_file(page), section):
         if any(words == step.section or words in step.text for words in (*without, *OTHER_SETUPS)):
             continue
         script, shown = re.sub(ASKS, r"\g<0> --yes", step.script.replace(" --yes", "")), shown_output(step)

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from isolated_host import NO_TIMEOUT, IsolatedHost
-from pages import FOLDER, examples
+from pages import examples, page_file
 from processes import wait_until
 from services.bare_server import add_release, bare_server, offline, put_packages
 from tutorial import follow_tutorial
@@ -43,7 +43,7 @@ def server(suite, debs, tmp_path_factory):
 
 
 def do(server, section: str, page: str = "install.md") -> str:
-    steps = examples(FOLDER / page, section)
+    steps = examples(page_file(page), section)
     assert steps, section
     return server.shell(offline("".join(step.script for step in steps)))
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from isolated_host import NO_TIMEOUT, IsolatedHost
-from pages import FOLDER, examples
+from pages import examples, page_file
 from processes import wait_until
 from samples import FORTANIX_OPENSSL_CNF, engines_directory
 from services.bare_server import bare_server, put_packages
@@ -128,7 +128,7 @@ def test_fortanix(server, site):
 
 def test_the_manuals_steps_survive_a_reinstallation_of_nginx(server, site):
     site.start_fortanix()
-    steps = "".join(block.script for block in examples(FOLDER / "vendor-clients.md", "Fortanix"))
+    steps = "".join(block.script for block in examples(page_file("vendor-clients.md"), "Fortanix"))
     server.shell("rm /etc/systemd/system/nginx.service.d/kms.conf; cp /var/lib/kmsd/data/ca.pem /etc/kms-pkcs11")
     server.shell(steps.replace("kms.example.com", "localhost"))
     assert PAGE in server.shell(f"apt-get install --reinstall nginx nginx-common; {VISIT}")

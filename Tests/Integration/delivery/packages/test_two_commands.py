@@ -6,7 +6,7 @@ import pytest
 
 from clients.tls_client import Traffic, both_versions, connect
 from isolated_host import IsolatedHost
-from pages import FOLDER, blocks, code_block
+from pages import blocks, code_block, page_file
 from processes import wait_until
 from services.bare_server import add_release, bare_server, offline
 from services.custom_nginx import PAGE
@@ -23,7 +23,7 @@ def network(server):
 
 
 def steps(page: str, section: str) -> list[str]:
-    return [block.text for block in blocks(FOLDER / page) if block.section == section]
+    return [block.text for block in blocks(page_file(page)) if block.section == section]
 
 
 @pytest.fixture(scope="module", params=["bookworm", "trixie"])

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from pages import FOLDER, rows
+from pages import page_file, rows
 from processes import clean_environment, output_of, run
 
 # The first test waits for the app's libraries.
@@ -115,7 +115,7 @@ def resources(app, stack, kind):
 def test_the_resources_of_the_published_stacks(app):
     manifest = json.loads((app / "cdk.out/manifest.json").read_text())["artifacts"]
     stacks = {name for name, part in manifest.items() if part["type"] == "aws:cloudformation:stack"}
-    assert stacks == set(STACKS) == {name for name, _ in rows(FOLDER / "ecs.md", "stack")}
+    assert stacks == set(STACKS) == {name for name, _ in rows(page_file("ecs.md"), "stack")}
     for stack, published in PUBLISHED.items():
         template = json.loads((app / f"cdk.out/{stack}.template.json").read_text())
         kinds = Counter(part["Type"] for part in template["Resources"].values())

@@ -16,7 +16,7 @@ from kmsd_checks.people import Person
 from kmsd_checks.troubled_fleet import troubled_fleet
 
 ROOT = Path(__file__).resolve().parents[4]
-PLACE = ROOT / "docs/console"
+PLACE = ROOT / "docs/kms/console"
 SITES = {"shop.example.com": 140, "www.example.com": 95, "mail.example.com": 60, "api.example.com": 38}
 
 

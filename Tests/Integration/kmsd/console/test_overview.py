@@ -9,7 +9,7 @@ from playwright.sync_api import expect
 from clients.browser import Visitor, tab_to
 from kms import RSA_KEY, running_kms
 from kmsd_checks.people import Person
-from pages import FOLDER
+from pages import page_file
 
 pytestmark = pytest.mark.slow
 
@@ -65,7 +65,7 @@ def test_first_steps_of_a_new_kms(browser, binaries, tmp_path):
         expect(steps).to_have_count(3)
         expect(page.get_by_text("No key was used in the last 7 days.")).to_be_visible()
         for command in steps.locator("code").all_inner_texts():
-            assert command in (FOLDER / "nginx.md").read_text()
+            assert command in page_file("nginx.md").read_text()
         tab_to(page, page.get_by_role("link", name="Create an app"))
         page.keyboard.press("Enter")
         expect(page.locator("main h1")).to_have_text("Apps")

@@ -9,7 +9,7 @@ from certificates import make_rsa_key, public_half
 from clients.browser import Visitor
 from clients.tls_client import both_versions, handshakes
 from kms import RSA_KEY, running_kms
-from pages import FOLDER
+from pages import page_file
 from processes import clean_environment, free_port
 from services.custom_nginx import PAGE, CustomNginx, http
 
@@ -117,7 +117,7 @@ def test_nginx_serves_with_the_files_of_the_console(visitor, kms, binaries, ngin
     file, content = download_reference(visitor)
     (tmp_path / file).write_bytes(content)
     lines = visitor.copy("Copy nginx configuration").replace("/etc/nginx", str(tmp_path))
-    assert all(line in (FOLDER / "manual-setup.md").read_text() for line in lines.splitlines()[2:])
+    assert all(line in page_file("manual-setup.md").read_text() for line in lines.splitlines()[2:])
 
     shutil.copy(kms.ca_file, tmp_path / "ca.pem")
     shutil.copy(kms.certificates[RSA_KEY], (tmp_path / file).with_suffix(".crt"))

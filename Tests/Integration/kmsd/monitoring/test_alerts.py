@@ -5,13 +5,13 @@ import re
 
 import pytest
 
-from pages import FOLDER, ROOT, rows
+from pages import ROOT, page_file, rows
 from processes import run
 
 pytestmark = pytest.mark.slow
 
 RULES = ROOT / "pkcs11-conf/prometheus/kms-alerts.yml"
-PAGE = FOLDER / "monitoring.md"
+PAGE = page_file("monitoring.md")
 # Each series has one sample per minute, and the alerts are checked after an hour.
 NOW, DAY = 3600, 86_400
 READY, CHECKS = 'kms_pkcs11_ready{pid="1"}', 'kms_pkcs11_readiness_checks_total{pid="1"}'

@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from clients.pkcs11_tool import PKCS11Tool
 from kms import write_configuration
 from kmsd_api import REST, Server
-from pages import FOLDER, rows
+from pages import page_file, rows
 from processes import clean_environment, wait_until
 from tls_material import DAY, NOW, make_ca, make_key
 
@@ -83,5 +83,5 @@ def test_the_page_names_exactly_the_metrics_of_module_and_kmsd(app, kms, binarie
     PKCS11Tool(binaries.module, clean_environment(KMS_PKCS11_CONF=str(configuration)))("-L")
     (counters,) = tmp_path.glob("*.prom")
     real = set(re.findall(r"(?m)^# TYPE (\S+)", counters.read_text() + app.expect(200, "GET", "/metrics").text))
-    named = {name for row in rows(FOLDER / "monitoring.md", "metric") for name in row[0].split(", ")}
+    named = {name for row in rows(page_file("monitoring.md"), "metric") for name in row[0].split(", ")}
     assert real == {name for name in named if not name.startswith(("kms_renewal_", "kms_deploy_", "kms_site_"))}

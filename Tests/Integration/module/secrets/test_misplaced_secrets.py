@@ -277,7 +277,7 @@ def test_the_table_is_complete(root, binaries):
     names = {line.split()[1] for sample in samples for line in settings(sample) if " limits." not in line}
     for program in (binaries.kmsctl, binaries.kmsd):
         names.update(file_options(json.loads(run(program, "--experimental-dump-help").stdout)["command"]))
-    for file in [*(root / "Sources").rglob("*.swift"), root / "docs/configuration.md"]:
+    for file in [*(root / "Sources").rglob("*.swift"), root / "docs/reference/configuration.md"]:
         names.update(re.findall(r'["`]([A-Z0-9_]+_(?:FILE|PATH|CREDENTIALS|CONF|CONFIG))["`]', file.read_text()))
     tested = {next(iter(row)) for row in MODULE} | set(re.findall(r"([\w.-]+)=@", " ".join(COMMANDS + KEY_COMMANDS)))
     assert names - tested == set(OTHERS), "add a row for a secret's file, and any other name to OTHERS"

@@ -1,4 +1,4 @@
-"""A site with automatic renewal: a renewal machine and web servers, with the permissions of docs/manual-setup.md."""
+"""A site with automatic renewal: a renewal machine and web servers, with the permissions of manual-setup.md."""
 
 import os
 import re
