@@ -6,6 +6,7 @@ import TestSupport
 import Testing
 
 /// lego's user gets copies, and cannot make root read or overwrite other files.
+@Suite(.serialized)
 struct LegoSandboxTests {
     private let folder: ConfigurationFolder
     private let sandbox: LegoSandbox
@@ -31,6 +32,18 @@ struct LegoSandboxTests {
         #expect(read(folder.path + "/lego/certificates/a.crt") == "new")
         #expect(read(folder.path + "/lego/certificates/b.crt") == nil)
         #expect(read(folder.path + "/lego/account.key") == "old")
+    }
+
+    @Test func theNextOrderRemovesOnlyWhatAnInterruptedOneHasLeft() throws {
+        let abandoned = "/tmp/kmsctl-lego-" + UUID().uuidString
+        let foreign = "/tmp/kmsctl-lego-" + UUID().uuidString
+        defer { try? FileManager.default.removeItem(atPath: foreign) }
+        for file in [abandoned + "/locked", foreign + "/notes"] {
+            try PrivateFile.makeFolder(of: file)
+            try Data().write(to: URL(filePath: file))
+        }
+        _ = try LegoSandbox(folder.path + "/lego", for: LegoUser(uid: geteuid(), gid: getegid()))
+        #expect([abandoned, foreign, sandbox.directory].map(PrivateFile.exists) == [false, true, true])
     }
 
     @Test func legoGetsNoPathOfThePrivateFolder() throws {

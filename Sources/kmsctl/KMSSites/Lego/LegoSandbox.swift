@@ -11,10 +11,15 @@ package final class LegoSandbox {
     private let user: LegoUser
     private let original: String
     private let root: String
+    /// The locked folder. The lock shows that the sandbox is in use.
+    private let lock: CInt
     private var fileCount: Int = 0
 
     package var directory: String { root + "/work" }
 
+    private static var prefix: String { "kmsctl-lego-" }
+    /// A sandbox gets this file once it is locked.
+    private static var marker: String { "/locked" }
     private static var maxResultBytes: Int { 1 << 20 }
     private static var maxEntries: Int { 1_000 }
     /// A DNS provider's program can be among the files.
@@ -22,16 +27,39 @@ package final class LegoSandbox {
 
     /// - Parameter original: lego's directory.
     package init(_ original: String, for user: LegoUser) throws {
-        guard let root = TemporaryPath.makeFolder("/tmp/kmsctl-lego-") else { throw PrivateFile.failure("/tmp") }
+        Self.removeAbandoned()
+        guard let root = TemporaryPath.makeFolder("/tmp/" + Self.prefix) else { throw PrivateFile.failure("/tmp") }
         self.user = user
         self.original = original
         self.root = root
+        lock = open(root, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        guard lock >= 0, flock(lock, LOCK_EX) == 0 else { throw PrivateFile.failure(root) }
+        try PrivateFile.replace(root + Self.marker, with: [], mode: 0o600)
         try give(original, as: directory)
     }
 
     deinit {
+        Self.remove(root)
+        close(lock)
+    }
+
+    private static func remove(_ folder: String) {
         // Unlike FileManager, rm follows no link that replaces a directory meanwhile.
-        try? Subprocess.run(["/bin/rm", "-rf", "--", root], environment: .basic, seconds: 60)
+        try? Subprocess.run(["/bin/rm", "-rf", "--", folder], environment: .basic, seconds: 60)
+    }
+
+    /// An interrupted command leaves its sandbox, with a copy of the account's key.
+    private static func removeAbandoned() {
+        for name in (try? GivenFile.names(inFolder: "/tmp")) ?? [] where name.hasPrefix(prefix) {
+            let folder = "/tmp/" + name
+            let descriptor = open(folder, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
+            guard descriptor >= 0 else { continue }
+            defer { close(descriptor) }
+            var status = stat()
+            guard fstat(descriptor, &status) == 0, status.st_uid == geteuid(), PrivateFile.exists(folder + marker)
+            else { continue }
+            if flock(descriptor, LOCK_EX | LOCK_NB) == 0 { remove(folder) }
+        }
     }
 
     /// Returns the command and the variables for a run in the sandbox, and opens that to the user.
