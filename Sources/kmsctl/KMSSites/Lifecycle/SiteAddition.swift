@@ -54,7 +54,10 @@ package struct SiteAddition {
         try checkType(ofKey: key)
         let record: SiteRecord = try record(for: existing, group: group)
         if record.renewal != .renewer { try fleet.kms().requireSigningLogin() }
-        if let existing { noteKeptNames(of: existing) }
+        if let existing {
+            noteKeptNames(of: existing)
+            try rememberCA(of: existing)
+        }
         let isChanged: Bool = try existing.map { try update($0, to: record) } ?? create(key, group: group, record)
         let site: StoredSite = StoredSite(
             key: key, groupID: group, chain: try ChainStore(file: nil).current(key, fleet.kms()), storedAt: nil)
@@ -86,6 +89,19 @@ package struct SiteAddition {
         return Result(
             key: key, chain: chain, isChanged: isChanged || chain.der != site.chain.der,
             isServedHere: fleet.syncThisMachine(for: site))
+    }
+
+    /// A renewer that has yet to see the certificate would take it for one of the new CA, and order nothing.
+    private func rememberCA(of site: StoredSite) throws {
+        guard options.acmeServer != nil, site.record?.renewal == .renewer, let renewer = fleet.localRenewer(of: site)
+        else { return }
+        let state = try renewer.state(ofKey: site.key)
+        try state.whileLocked {
+            var record = state.read()
+            guard record.certificate != site.chain.fingerprint else { return }
+            record.adopt(site.chain, from: renewer.server(of: site.record))
+            try state.write(record)
+        }
     }
 
     /// A CA that has failed its first order must not get the site's renewals.

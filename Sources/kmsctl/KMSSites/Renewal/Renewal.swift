@@ -224,14 +224,7 @@ package final class Renewal {
     }
 
     /// A certificate from elsewhere, such as an imported one, is taken for one of the configured CA.
-    private func adoptCurrent() {
-        record.certificate = current?.fingerprint
-        record.server = acme.server
-        record.suggestedTime = nil
-        record.advisedOrders = []
-        record.heldUntil = nil
-        record.checked = nil
-    }
+    private func adoptCurrent() { record.adopt(current, from: acme.server) }
 
     private func need() throws -> RenewalNeed {
         var facts = RenewalNeed.Facts(

@@ -219,3 +219,15 @@ package struct RenewalState {
 
     private func revocationFile(of chain: CertificateChain) -> String { "\(own)/\(chain.fingerprint).revoked" }
 }
+
+extension RenewalState.Record {
+    /// Makes this the current certificate, and forgets what was known of the last one.
+    mutating func adopt(_ chain: CertificateChain?, from acmeServer: String) {
+        certificate = chain?.fingerprint
+        server = acmeServer
+        suggestedTime = nil
+        advisedOrders = []
+        heldUntil = nil
+        checked = nil
+    }
+}

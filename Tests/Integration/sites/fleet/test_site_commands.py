@@ -297,5 +297,7 @@ def test_a_refused_ca_does_not_get_the_renewals(host, tmp_path):
         assert "keeps its CA" in refusal and "add --allow-downgrade" in refusal and host.stored(KEY) == first
         host.renew("--site", WWW, "--force")
         assert host.stored(KEY).issuer == first.issuer
+        # As after an adoption, the renewer has not seen the current certificate.
+        next(host.state.rglob(f"kmsctl-renew/{KEY}*.json")).unlink()
         host.site(*change, "--allow-downgrade")
         assert host.stored(KEY).issuer != first.issuer
