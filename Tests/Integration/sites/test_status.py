@@ -57,7 +57,7 @@ def test_a_bought_certificate_and_its_backup(web):
     run(web.binaries.kmsd, "test-backup", "--data", web.kms.data, "--master-key-file", copy, web.folder / "backup")
     wait_until(lambda: back_up(web, web.folder / "backup") == "ok", "a backup that began after the key's second")
     assert run(web.binaries.kmsd, "backup", "--data", web.kms.data, web.folder / "backup", check=False).returncode
-    assert len(output_of(status(web)).splitlines()) == 6
+    assert len(output_of(status(web)).splitlines()) == 7
     del web.env["SSL_CERT_FILE"]
     assert levels(web)["serving"] == "unknown"
 

@@ -20,8 +20,8 @@ struct AlarmRuleTests {
     @Test func aFailureThatStaysIsAnnouncedDaily() {
         follow([
             (0, [], .ok), (1, [overdue], .ok), (7, [overdue], .ok), (7.25, [overdue], .failure),
-            (8, [overdue, outage], .failure), (9, [overdue], .stillFailing), (31.75, [overdue], .stillFailing),
-            (32, [overdue], .failure), (33, [], .recovered), (34, [], .ok),
+            (8, [overdue, outage], .failure), (9, [overdue], .failure), (32.75, [overdue], .stillFailing),
+            (33, [overdue], .failure), (34, [], .recovered), (35, [], .ok),
         ])
     }
 
@@ -65,6 +65,8 @@ struct AlarmRuleTests {
         #expect([serving, overdue].headline == "The sites are up. To fix: a: a detail")
         #expect([overdue].headline == "No site is known to be down. To fix: a: a detail")
         #expect([overdue, kms].headline == "Sites are probably down: kms: no connection")
-        #expect([serving, overdue, kms, outage].headline == "Sites are down: a: a detail")
+        #expect([serving, overdue, kms, outage].headline == "Sites are down: a: a detail (and 1 more)")
+        let address = Finding(.otherAddress, of: "b", "another certificate")
+        #expect([serving, address].headline == "Some clients may fail: b: another certificate")
     }
 }

@@ -9,7 +9,7 @@ package struct AlarmRule: Codable, Equatable {
     /// The last argument of the alarm command.
     package enum Verdict: String, Sendable {
         case ok
-        /// A failure is new, or was last announced a day ago.
+        /// A failure is new, or was last announced a day ago. Or the sites are up again, and another failure remains.
         case failure
         case stillFailing = "still-failing"
         case recovered
@@ -27,7 +27,13 @@ package struct AlarmRule: Codable, Equatable {
         var since: Int64
         var endedAt: Int64?
         var announcedAt: Int64?
+        var hurtsClients: Bool = false
+
+        var isOpen: Bool { endedAt == nil && announcedAt != nil }
     }
+
+    /// What the operator believes after the last message.
+    private enum Belief: String, Codable { case allIsWell, somethingFails, sitesAreDown }
 
     private struct Place: Codable, Hashable {
         let question: Finding.Question
@@ -44,8 +50,7 @@ package struct AlarmRule: Codable, Equatable {
 
     /// By their identities: the kind, and the thing that has failed.
     private var failures: [String: Failure] = [:]
-    /// Whether the last message has announced a failure.
-    private var owesRecovery: Bool = false
+    private var belief: Belief = .allIsWell
 
     private static var day: Int64 { 86_400 }
     /// A failure that has returned and hurts clients for this long no longer comes and goes.
@@ -56,7 +61,7 @@ package struct AlarmRule: Codable, Equatable {
     /// - Parameter announced: the identities that a released version has announced, with the time of their end.
     init(announced: [String: Int64?], at time: Int64) {
         failures = announced.mapValues { Failure(since: time, endedAt: $0, announcedAt: time) }
-        owesRecovery = !announced.isEmpty
+        if !announced.isEmpty { belief = .somethingFails }
     }
 
     /// Returns what to tell, and remembers it as told.
@@ -64,29 +69,31 @@ package struct AlarmRule: Codable, Equatable {
         let sightings = Self.sightings(in: findings)
         record(sightings, at: now)
         recordEnds(besides: sightings, among: findings, at: now)
-        let failing = sightings.filter { $0.value.finding.level == .failure }
-        let due = failing.filter { isDue($0.key, hurtsClients: $0.value.finding.harm != nil, at: now) }
-        if !due.isEmpty {
-            // One daily reminder covers all that are known.
-            for identity in failing.keys where due[identity] != nil || failures[identity]?.announcedAt != nil {
-                failures[identity]?.announcedAt = now
-            }
-            owesRecovery = true
+        let failing = sightings.filter { $0.value.finding.level == .failure }.keys
+        let due = Set(failing.filter { isDue($0, at: now) })
+        // Each message also counts as the daily reminder of the known failures.
+        let named = failing.filter { due.contains($0) || failures[$0]?.announcedAt != nil }
+        let isOutageOver = belief == .sitesAreDown && !areSitesDown
+        if !due.isEmpty || (isOutageOver && !named.isEmpty) {
+            for identity in named { failures[identity]?.announcedAt = now }
+            belief = areSitesDown ? .sitesAreDown : .somethingFails
             return .failure
         }
-        if failures.values.contains(where: { $0.endedAt == nil && $0.announcedAt != nil }) { return .stillFailing }
-        defer { owesRecovery = false }
-        return owesRecovery ? .recovered : .ok
+        if failures.values.contains(where: \.isOpen) { return .stillFailing }
+        defer { belief = .allIsWell }
+        return belief == .allIsWell ? .ok : .recovered
     }
 
-    private func isDue(_ identity: String, hurtsClients: Bool, at now: Int64) -> Bool {
+    private var areSitesDown: Bool { failures.values.contains { $0.isOpen && $0.hurtsClients } }
+
+    private func isDue(_ identity: String, at now: Int64) -> Bool {
         guard let failure = failures[identity] else { return false }
         guard let announcedAt = failure.announcedAt else {
-            return hurtsClients || Grace.isOver(since: failure.since, at: now)
+            return failure.hurtsClients || Grace.isOver(since: failure.since, at: now)
         }
         guard Self.isWithinDay(announcedAt, of: now) else { return true }
         let hasReturned = announcedAt < failure.since
-        return hurtsClients && hasReturned && failure.since <= now - Self.relapseSeconds
+        return failure.hurtsClients && hasReturned && failure.since <= now - Self.relapseSeconds
     }
 
     /// A time from a clock that was fast counts as long ago.
@@ -104,6 +111,7 @@ package struct AlarmRule: Codable, Equatable {
                 failure = Failure(since: now, announcedAt: isKnown ? failure.announcedAt : nil)
             }
             failure.place = sighting.place
+            failure.hurtsClients = sighting.finding.harm != nil
             failure.since = min(failure.since, now)
             failures[identity] = failure
         }

@@ -170,6 +170,8 @@ struct SiteRules {
     private func handshake() -> Difference? {
         let cause = seen.served.cause ?? ""
         switch seen.served {
+        case .other where seen.hasOtherListener: return (.notServed, otherListener(cause))
+        case .handshakeFailed where seen.hasOtherListener: return (.handshakeFails, otherListener(cause))
         case .other, .notLoaded, .reloadRejected:
             return finding(.notServed, .unreachable, cause, "Reload NGINX, and see its error log.")
         case .handshakeFailed:
@@ -188,6 +190,12 @@ struct SiteRules {
                 return finding(.invalid, .data, "clients reject the chain: \(flaw.message)", remedy)
             }
         }
+    }
+
+    private func otherListener(_ cause: String) -> CommandFailure {
+        CommandFailure(
+            .unreachable, cause,
+            remedy: "NGINX does not seem to run. Find the program that has its port with `ss -ltnp`, and start NGINX.")
     }
 
     private func records() -> Difference? {

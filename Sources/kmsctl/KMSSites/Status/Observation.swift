@@ -88,6 +88,8 @@ package struct Observation {
 
     // The running NGINX.
     package var served: Served = .unknown("no handshake was made")
+    /// Whether no NGINX was found, although something has accepted the handshake's connection.
+    var hasOtherListener: Bool = false
     /// Whether NGINX has not run since the server's adoption.
     package var awaitsFirstStart: Bool = false
     /// The target of the handshake, if there was one.

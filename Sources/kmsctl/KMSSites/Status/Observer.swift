@@ -227,6 +227,7 @@ package final class Observer {
             file: site.certificateFile, chain: chain, server: host.nginx.server, uses: inventory.uses, maxProbes: 1)
         seen.probe = check.probes.first
         seen.served = check.now()
+        seen.hasOtherListener = seen.served.cause != nil && !isRunning
         guard !blocks.isEmpty, !chain.isPlaceholder else { return }
         seen.flaw = Replacement(of: nil, by: chain, rules: host.rules).flaw
     }

@@ -528,7 +528,7 @@ def test_an_election_is_no_failure_but_a_node_that_stays_dead_is(group, admin, c
         assert re.search(f"failover +warning .*{dead.url}", group.admin("status", group.state))
         file = web.root / "nginx.pid.kms-run"
         record = json.loads(file.read_text())
-        record["outageStarts"][dead.url] -= 1000
+        record["outageStarts"][dead.url] -= 6 * 3600 + 1
         file.write_text(json.dumps(record))
         web("sync")
         assert re.search(f"failover +failure .*{dead.url}", group.admin("status", group.state, code=2))

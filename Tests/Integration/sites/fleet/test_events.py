@@ -15,6 +15,7 @@ from certificates import HOST
 from kms import running_kms
 from kmsd_checks.fake_clock import Clock
 from processes import clean_environment, free_port, output_of, run
+from services.custom_nginx import CustomNginx, http
 from services.pebble import Pebble, PebbleFront
 from tls_material import DAY, NOW, make_ca, make_key
 
@@ -140,6 +141,17 @@ def test_a_reload_that_fails_because_a_port_is_taken(group):
         assert "restart   failure" in assert_noticed(group, "another program has this address")
     assert f"NGINX has not loaded the current {more}" in server_status(web, 0)
     web.nginx.reload()
+    assert_healthy(group)
+
+
+def test_another_program_has_the_port_of_a_stopped_nginx(group):
+    web = group.web
+    web.nginx.stop()
+    other = CustomNginx(group.folder / "other", clean_environment(), None)
+    with other.configure(http(f"server {{ listen 127.0.0.1:{other.port}; listen 127.0.0.1:{web.port}; }}")):
+        status = server_status(web, 2)
+    assert status.startswith("Sites are down: ") and "NGINX does not seem to run" in status
+    web.nginx.start()
     assert_healthy(group)
 
 

@@ -235,6 +235,8 @@ def test_the_heartbeat(reader):
     for change in ("systemctl restart nginx", ":", "systemctl stop kmsd", ":", "systemctl start kmsd"):
         reader.shell(change)
         run_status_timer(reader)
+    # kmsd's restart has ended the session.
+    reader.shell(code_block("nginx.md", "kmsctl login"))
     reader.shell("kmsctl status --test-alarm; systemctl stop kms-status.timer")
     reader.shell(re.search("`(.*kms-status.timer)`", reader.shell("kmsctl status"))[1])
     requests = re.findall(r'"(\w+ /\S+)', reader.machine.read("/var/log/nginx/beats"))
