@@ -230,7 +230,7 @@ def test_a_long_chain_is_stored_in_order_without_its_root(kmsctl, name, tmp_path
 @kmsd
 def test_the_list_shows_the_last_use(kmsctl, name):
     def row() -> str:
-        return next(line for line in kmsctl("key", "list").splitlines() if line.startswith(name))
+        return next(line for line in kmsctl("key", "list", "--all").splitlines() if line.startswith(name))
 
     kmsctl.generate(name)
     assert row().split()[-2:] == ["never", "-"]

@@ -32,7 +32,7 @@ def tool(binaries, backend, kmsctl, tmp_path):
 
 def test_labels_and_ids_are_those_of_the_token(kmsctl, backend, tool):
     objects = tool.objects(backend.pin)
-    table = kmsctl("key", "list")
+    table = kmsctl("key", "list", "--all")
     listed = kmsctl.json("key", "list")
     assert {view["name"] for view in listed} >= set(KEYS)
     for view in listed:

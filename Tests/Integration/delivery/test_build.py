@@ -123,14 +123,15 @@ def test_swift_build_and_swift_test(clone, tmp_path, system):
 @pytest.mark.slow
 @pytest.mark.soak
 @pytest.mark.timeout(0)
-def test_another_package_depends_on_a_version(clone, tmp_path):
-    run("git", "tag", "99.0.0", cwd=clone)
+@pytest.mark.parametrize("product", ["kms_pkcs11", "Cryptoki"])
+def test_another_package_depends_on_a_version(clone, tmp_path, product):
+    run("git", "tag", "--force", "99.0.0", cwd=clone)
     package = tmp_path / "other"
     (package / "Sources/other").mkdir(parents=True)
     (package / "Sources/other/main.swift").write_text("import CPKCS11\nprint(C_Initialize(nil), C_Finalize(nil))")
     (package / "Package.swift").write_text(f"""// swift-tools-version: 6.3
 import PackageDescription
-let module = Target.Dependency.product(name: "kms_pkcs11", package: "kms-pkcs11")
+let module = Target.Dependency.product(name: "{product}", package: "kms-pkcs11")
 let package = Package(
     name: "other", dependencies: [.package(url: "file://{clone}", from: "99.0.0")],
     targets: [.executableTarget(name: "other", dependencies: [module])])

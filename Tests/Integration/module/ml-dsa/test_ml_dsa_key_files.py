@@ -111,7 +111,7 @@ def test_a_pfx_file(slot, name):
     pfx = openssl35("pkcs12", "-export", "-inkey", key, "-passout", "pass:secret", input=certificate).stdout
     slot.import_key(name, pfx, "--passphrase-file", written(slot.folder / "passphrase", b"secret"))
     assert slot.public_key(name) == private_key().public_key()
-    assert f"{name}-cert" in slot("key", "list")
+    assert f"{name}-cert" in slot("key", "list", "--all")
 
 
 @pytest.mark.parametrize("form", ["seed-only", "seed-priv", "public"])
