@@ -24,6 +24,7 @@ struct MachineViewsTests {
         views.partialKMS = [.ok(.backup, "some keys"), Finding(.backupFailed, "failed")]
         #expect(views.findings.count == 2)
         views.wholeKMS = [Finding(.backupPending, "all keys")]
-        #expect(views.findings.map(\.detail) == ["all keys", "failed"])
+        views.units = [Finding(.backupFailed, "the unit has failed")]
+        #expect(views.findings.map(\.detail) == ["all keys", "failed", "the unit has failed"])
     }
 }

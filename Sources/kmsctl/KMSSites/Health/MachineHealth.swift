@@ -49,7 +49,7 @@ package struct MachineHealth {
         if let web { addWebServer(web) }
         var system = MachineFacts()
         system.probeUnits(timers, hasNginx: web?.nginx.isDefault == true, lastRuns: lastRuns, at: Timestamp.now.seconds)
-        views.direct += MachineRules.findings(system, at: now)
+        views.units = MachineRules.findings(system, at: now)
         findings = views.findings
     }
 

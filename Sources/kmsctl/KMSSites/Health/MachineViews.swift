@@ -9,6 +9,8 @@ package struct MachineViews {
     package var partialKMS: [Finding] = []
     /// The same with all keys; nil without an administrator's view.
     package var wholeKMS: [Finding]?
+    /// What systemd knows. It comes last, because the KMS has the better remedy for a failed backup.
+    package var units: [Finding] = []
     /// The failures that this machine's renewers have last reported for single sites, and for themselves.
     package var reportedSites: [Finding] = []
     package var reportedRenewers: [Finding] = []
@@ -18,6 +20,7 @@ package struct MachineViews {
     package var findings: [Finding] {
         var found = direct + (wholeKMS ?? [])
         found += partialKMS.filter { wholeKMS == nil || $0.level == .failure }
+        found += units
         guard found.hasFailure else { return Finding.merged(found + reportedSites + reportedRenewers) }
         // A failure that was seen just now explains the last run's, and has a better remedy.
         found.removeAll { $0.kind == .runFailedRecently }

@@ -12,7 +12,7 @@ COMMAND = re.compile(r"(?:^|(?<=[`\"(]) *|(?<=: )|(?<=un )|(?<=with ))(kmsctl|km
 
 
 def without_interpolations(line: str) -> str:
-    line = re.sub(r"\\\([\w.]*nginx\.option\)", " --nginx-conf X", line)
+    line = re.sub(r"\\\([\w.]*nginx(?:\.o|O)ption\)", " --nginx-conf X", line)
     while (shorter := re.sub(r"\\\([^()]*\)|(?<=[\w?])\([^()]*\)", "X", line)) != line:
         line = shorter
     return line
