@@ -10,7 +10,6 @@ from ml_dsa_host import Host
 
 from cryptoki import Refused
 from processes import PATIENCE, clean_environment, output_of, run
-from services.dsm_proxy import DSMProxy
 from tls_material import written
 
 OLD, NEW = "system", "3.5"
@@ -42,6 +41,9 @@ def running_backend(kind: str, binaries, directory: Path):
     if is_kmsd:
         backend.server.environment = libraries(NEW)
     if kind == "dsm":
+        # The roots of the newer Debians lack its package.
+        from services.dsm_proxy import DSMProxy
+
         backend.server.proxy = DSMProxy(backend.server, violations)
     try:
         backend.start()
