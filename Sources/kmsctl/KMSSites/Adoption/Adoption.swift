@@ -250,6 +250,7 @@ package final class Adoption: SiteChange {
     }
 
     /// Skips the sites for which `body` fails, unless the cause concerns all or the operator has named them.
+    /// It also fails if no site is left to do anything for.
     private func eachItem(_ what: String, _ body: (inout AdoptionPlan.Item) throws -> Void) throws {
         let items = plan.items
         plan.items = []
@@ -277,7 +278,10 @@ package final class Adoption: SiteChange {
             last.failure.code, "cannot adopt \(last.site): \(last.failure.message)", remedy: last.failure.remedy)
     }
 
-    /// Returns the `server` blocks that a handshake has verified.
+    /// Writes the files, reloads, verifies, and only then ends the other client's renewal. This order is the guarantee
+    /// against a crash, so it stays in one function.
+    ///
+    /// - Returns: the `server` blocks that a handshake has verified.
     private func install(_ files: SiteFiles, in transaction: Transaction) throws -> Set<Int> {
         var handshakes = SiteHandshakes(nginx, blocks: blocks)
         let enablesTimer = options.usesTimer && SyncTimer.isAvailable(for: nginx)
@@ -347,6 +351,7 @@ package final class Adoption: SiteChange {
 
     // MARK: The result
 
+    /// Completes the result with the renewer's test orders, and with the cost of a blocking signature.
     private func outcome(verified: Set<Int>, repairs: [SiteReport.Entry]) -> AdoptionReport.Outcome {
         var renewerTests = ""
         if let renewer = stored.renewer, !plan.byRenewer.isEmpty {

@@ -6,6 +6,7 @@ from pages import ROOT, page_file
 
 PAGE = page_file("architecture.md").read_text()
 SOURCES = ROOT / "Sources"
+IMPORT = re.compile(r"(?m)^\s*(?:@\w+ )*(?:\w+ )?import (?:[a-z]+ )?(\w+)")
 DEPENDENCIES = {
     target: re.findall(r"`(\w+)`", uses)
     for target, uses in re.findall(r"^\| `(\w+)` \| [^|]+ \|([^|]*)\|$", PAGE, re.MULTILINE)
@@ -27,7 +28,7 @@ def swift_files(target):
 
 
 def imports(target):
-    return {name for text in swift_files(target) for name in re.findall(r"^(?:\w+ )?import (\w+)", text, re.MULTILINE)}
+    return {name for text in swift_files(target) for name in IMPORT.findall(text)}
 
 
 def test_the_page_names_every_folder():
@@ -46,7 +47,7 @@ def test_its_paths_exist():
 def folders_used_by(file) -> set[str]:
     text = file.read_text()
     if file.suffix == ".swift":
-        names = re.findall(r"(?m)^(?:\w+ )?import (\w+)", text)
+        names = IMPORT.findall(text)
         return {TARGETS[name].parent.name for name in names if name in TARGETS}
     headers = [(file.parent / path).resolve() for path in re.findall(r'#include "(\.\./[^"]+)"', text)]
     assert [header for header in headers if not header.exists()] == []
