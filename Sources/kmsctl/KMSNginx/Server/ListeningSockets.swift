@@ -15,7 +15,7 @@ package struct ListeningSockets {
         guard let master = NginxProcess(configuration),
             let descriptors = try? GivenFile.names(inFolder: "/proc/\(master.pid)/fd")
         else { return nil }
-        let ownSockets = Set(descriptors.compactMap { Self.target(ofLink: "/proc/\(master.pid)/fd/\($0)") })
+        let ownSockets = Set(descriptors.compactMap { Path.link(at: "/proc/\(master.pid)/fd/\($0)") })
         guard !ownSockets.isEmpty else { return nil }
         let sockets = ["tcp", "tcp6"].flatMap { Self.listening(in: "/proc/\(master.pid)/net/\($0)") }
         // An address on one of NGINX's own ports cannot be told from NGINX's sockets by a test.
@@ -25,13 +25,6 @@ package struct ListeningSockets {
             guard let port = NginxConfiguration.port(of: address), otherPorts.contains(port) else { return false }
             return SocketAddress(address.replacing("*", with: "0.0.0.0"))?.isInUse == true
         }
-    }
-
-    private static func target(ofLink path: String) -> String? {
-        var buffer = [CChar](repeating: 0, count: 64)
-        let count = readlink(path, &buffer, buffer.count)
-        guard count > 0 else { return nil }
-        return String(decoding: buffer.prefix(count).map(UInt8.init(bitPattern:)), as: UTF8.self)
     }
 
     /// Reads a table of proc_net(5). The kernel lists the listening sockets first, so a busy server's table is not read whole.
