@@ -31,8 +31,8 @@ package final class CertificateUses {
 
     package func sites(using file: String) -> [NginxSite] { users[file.realPath] ?? [] }
 
-    /// Whether a block with this certificate names a key reference that the running NGINX has not loaded.
+    /// Whether a block with this certificate names a key in the KMS that the running NGINX has not loaded.
     package func awaitsReload(_ file: String) -> Bool {
-        sites(using: file).contains { loaded?.lacksReference(of: $0) == true }
+        sites(using: file).contains { loaded?.lacksKey(of: $0) == true }
     }
 }

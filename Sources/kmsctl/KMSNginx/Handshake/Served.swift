@@ -35,7 +35,7 @@ package enum Served {
         case .served, .unknown: nil
         case .other(let probe, let sent): "\(probe.text) still serves another chain (\(sent.summary))"
         case .handshakeFailed(let probe, let failure): "the handshake with \(probe.text) failed: \(failure.reason)"
-        case .notLoaded: "NGINX has not loaded the key reference"
+        case .notLoaded: "NGINX has not loaded the key reference or URI"
         case .reloadRejected: "NGINX did not reload"
         case .stopped: "NGINX is not running"
         case .unused: "no server block uses it"

@@ -15,11 +15,27 @@ package final class LoadedState {
     /// Nil if they are unknown.
     private let digests: [ArraySlice<UInt8>]?
     private lazy var loadTime: Double? = process.workersStartTime
-    private lazy var lacksReferences: Bool = {
+    private lazy var lacksDigests: Bool = {
         guard let digests else { return false }
         let named = configuration.keys.compactMap { KeySource($0, in: configuration).reference?.publicKey }
         return Set(digests.dropFirst()).count < Set(named).count + engineKeys.count
     }()
+
+    /// What loads the KMS's keys in the running NGINX.
+    private enum Loader {
+        case ours
+        case absent
+        /// libp11 or pkcs11-provider, whose keys leave no digest, or a process whose libraries this user cannot list.
+        case unknown
+    }
+
+    private lazy var loader: Loader = {
+        let names = process.libraries.map(\.fileName)
+        if names.isEmpty || names.contains(where: Self.otherLoaders.contains) { return .unknown }
+        return names.contains { $0.contains("kms") } ? .ours : .absent
+    }()
+
+    private static var otherLoaders: Set<String> { ["pkcs11.so", "libpkcs11.so", "pkcs11prov.so"] }
 
     private var engineKeys: Set<String> {
         Set(configuration.keys.filter { KeySource(withoutFile: $0)?.isInKMS == true })
@@ -56,13 +72,19 @@ package final class LoadedState {
         return !loaded.elementsEqual(settings.current(in: context).bytes)
     }
 
-    /// Whether a block got its key reference after the last reload. Its old key file may still sign.
+    /// Whether a block got its key reference or URI after the last reload. Its old key file may still sign.
     ///
-    /// The digests do not name their keys. So a reference must be missing, and the block's file must have changed.
-    func lacksReference(of site: NginxSite) -> Bool {
+    /// The digests do not name their keys. So a key must be missing, and the block's file must have changed.
+    func lacksKey(of site: NginxSite) -> Bool {
         let lines = configuration.directives("ssl_certificate_key", in: configuration.blocks[site.block])
-        return lines.contains {
-            hasChanged($0.file) && lacksReferences && KeySource($0.value, in: configuration).reference != nil
+        return lines.contains { line in
+            guard hasChanged(line.file) else { return false }
+            guard lacksDigests || loader == .absent else { return false }
+            switch KeySource(line.value, in: configuration) {
+            case .reference: return true
+            case .engine, .store: return loader != .unknown
+            default: return false
+            }
         }
     }
 
