@@ -77,7 +77,7 @@ struct CertificateCommand: ParsableCommand {
             KeyFileInput.noteOthers(than: new.der, in: content, file)
             if !content.privateKeys.isEmpty || content.isLocked {
                 let hint =
-                    ". To import: kmsctl key import NAME --file \(file). Then delete the file if nothing else needs it"
+                    ". To import: kmsctl key import NAME --file \(file)"
                 Output.note(
                     "\(file) also holds a private key, which was not imported" + (canImportKey(content) ? hint : ""))
             }

@@ -138,7 +138,7 @@ struct KeyImport: ParsableCommand {
             Output.note(
                 hasMore
                     ? "the key was imported, but not the rest of \(file). Delete \(file) once the rest is safe"
-                    : "the key was imported. Delete \(file) if nothing else needs it")
+                    : "the key was imported. Delete \(file) once no program reads it, and the KMS has a backup")
         }
         try Output.show(ImportView(key: key, certificate: certificate), changed: true, asJSON: options.json) {
             [key.text, certificate?.text].compactMap(\.self).joined(separator: "\n\n")
