@@ -70,11 +70,16 @@ def test_a_key_file_and_a_bought_certificate(center):
     page, section, web = "pkcs11.md", "Import a key file", center.add_server()
     seller = Seller(center, web)
     first = seller.set_up_site()
-    for words in ("kmsd init", "key import"):
-        center.follow(web, page, f"{section}: {words}")
+    web.shell("openssl genrsa -out other.key")
+    center.follow(web, page, f"{section}: kmsd init")
+    center.follow(web, page, f"{section}: key import", **{"/etc/nginx/www.key": "other.key"})
     web.do([step for step in examples(page_file(page), section) if step.language == "toml"])
     lines = code_block(page, "label_www;\nssl_ciphers")
     web.machine.write(SITE, re.sub("ssl_certificate_key.*\n", lines, web.machine.read(SITE)))
+    assert "key values mismatch" in center.follow(web, page, f"{section}: restart nginx", fails=True)
+    assert "the KMS signed" not in web.shell("! kmsctl status")
+    web.shell(inline_code(page, "kmsctl key delete") + " --yes")
+    web.shell(re.search("kmsctl key import.*", code_block(page, "key import"))[0])
     for words in ("restart nginx", "kmsctl audit"):
         center.follow(web, page, f"{section}: {words}")
     web.shell("rm /etc/nginx/www.key; systemctl restart nginx")
@@ -139,13 +144,18 @@ def test_a_new_name_for_kmsd(center):
         center.follow(kms, page, words, **with_pebble(center))
     center.hand_over(web)
     web.shell("kmsctl nginx adopt web1.kms --yes")
+    missed = center.add_server()
+    missed.machine.write(SITE, re.sub(r"(?m)^.*/etc/letsencrypt/.*\n", "", web.machine.read(SITE)))
+    kms.shell("kmsctl server add web2 --group web")
+    center.hand_over(missed)
+    missed.shell("systemctl stop nginx; kmsctl nginx adopt web2.kms --yes; systemctl start nginx")
     center.stop_timers()
     first = center.serial(web, HOST)
 
     names, log_in, add, adopt = (
         block.text for block in blocks(page_file(page)) if block.section == "Change kmsd's address"
     )
-    for machine in (kms, web):
+    for machine in (kms, web, missed):
         machine.shell(f"echo {KMS_ADDRESS} keys.example.com >>/etc/hosts")
     with center.constant_handshakes(web):
         kms.machine.write("/etc/kmsd/kmsd.conf", names)
@@ -156,7 +166,13 @@ def test_a_new_name_for_kmsd(center):
         kms.shell("systemctl reload kmsd")
     for machine in (kms, web):
         machine.shell('echo "$(grep -v kms.example.com /etc/hosts)" >/etc/hosts')
-    kms.shell(inline_code(page, "kmsctl status"))
+    status = inline_code(page, "kmsctl status")
+    web.shell(status)
+    missed.shell(f"! {status}")
+    kms.shell(add.replace("web1", "web2"))
+    center.hand_over(missed)
+    missed.shell(re.sub(ASKS, r"\g<0> --yes", adopt.replace("web1", "web2")) + status)
+    assert center.serial(missed, HOST) == first
 
     # Without the login, the renewer uses its own settings.
     kms.shell(f"kmsctl logout; kmsctl renewer run --site {HOST} --force")
