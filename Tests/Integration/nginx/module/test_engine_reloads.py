@@ -40,7 +40,7 @@ def test_a_wrong_api_key_names_its_setting(nginx, kms):
 
 
 @pytest.mark.parametrize("loaded", ["nothing of ours", "the NGINX module", "another key"])
-def test_a_key_file_that_still_signs_does_not_count_as_the_kms(nginx, kms, binaries, loaded):
+def test_a_key_file_that_still_signs_does_not_count_as_the_kms(nginx, nginx_module, kms, binaries, loaded):
     """The key was imported, so the old workers send the same certificate."""
 
     def check_sites(code: int) -> str:
@@ -56,9 +56,9 @@ def test_a_key_file_that_still_signs_does_not_count_as_the_kms(nginx, kms, binar
     if loaded == "nothing of ours":
         nginx.module = None
     nginx.serve(server(nginx.port, key, certificate), other)
-    engine = "" if nginx.module else "ssl_engine kms;"
-    site = server(nginx.port, f"engine:{'pkcs11' if nginx.module else 'kms'}:label_{name}", certificate)
-    nginx.configure(f"user nobody nogroup; {engine}\n{http(site, other)}")
+    nginx.module = nginx_module
+    site = server(nginx.port, f"engine:pkcs11:label_{name}", certificate)
+    nginx.configure(f"user nobody nogroup;\n{http(site, other)}")
     output = check_sites(3)
     assert "has not loaded the key" in output and f":{nginx.port}: signed" not in output
     nginx.reload()
