@@ -74,13 +74,19 @@ package enum KeyFileKind: Sendable {
     /// The URI of the first reference block. It is the last element of the block's DER.
     private static func uri(in content: Secret) -> String? {
         content.withBytes { bytes -> String? in
-            guard let begin = bytes.firstRange(of: "-----BEGIN PKCS#11 PROVIDER URI-----".utf8),
-                let end = bytes[begin.upperBound...].firstRange(of: "-----END PKCS#11 PROVIDER URI-----".utf8),
+            guard let begin = range(of: "-----BEGIN PKCS#11 PROVIDER URI-----", in: bytes[...]),
+                let end = range(of: "-----END PKCS#11 PROVIDER URI-----", in: bytes[begin.upperBound...]),
                 let der = Data(
                     base64Encoded: Data(bytes[begin.upperBound..<end.lowerBound]), options: .ignoreUnknownCharacters)
             else { return nil }
             let text = Array(der)
             return text.firstRange(of: "pkcs11:".utf8).map { String(decoding: text[$0.lowerBound...], as: UTF8.self) }
         }
+    }
+
+    /// `firstRange` is not specialized for bytes, and would take a twelfth of the time of a status with 1,000 sites.
+    private static func range(of marker: String, in bytes: Slice<UnsafeRawBufferPointer>) -> Range<Int>? {
+        let pattern = Array(marker.utf8)
+        return bytes.indices.first { bytes[$0...].starts(with: pattern) }.map { $0..<$0 + pattern.count }
     }
 }

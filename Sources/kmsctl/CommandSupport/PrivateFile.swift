@@ -87,9 +87,9 @@ package enum PrivateFile {
     }
 
     /// Creates or replaces a regular file in one step.
-    package static func replace(_ file: String, with bytes: [UInt8], mode: mode_t) throws {
+    package static func replace(_ file: String, with bytes: [UInt8], mode: mode_t, flushes: Bool = true) throws {
         guard var new = AtomicFile(file), fchmod(new.descriptor, mode) == 0, writeAll(bytes, to: new.descriptor),
-            new.commit()
+            new.commit(flushes: flushes)
         else { throw failure(file) }
     }
 

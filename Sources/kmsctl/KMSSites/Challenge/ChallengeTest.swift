@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FoundationEssentials
+import Glibc
 import KMSAdmin
 import KMSChains
 import KMSFleet
@@ -36,11 +37,15 @@ final class ChallengeTest {
 
     /// Why a challenge of this server's own renewal would fail. The test's file lies in the webroot for a moment.
     func gap(forOwn hosts: [String], port: UInt16) -> CommandFailure? {
-        guard let file = challenge.installed.webroot.map({ $0 + path }),
-            (try? PrivateFile.replace(file, with: Array(token.utf8), mode: 0o644)) != nil
+        guard isRunning, let file = challenge.installed.webroot.map({ $0 + path }) else { return nil }
+        let names = hosts.filter { HostName.parse($0) == $0 }
+        let isTested = names.flatMap { challenge.routes(of: $0, port: port) }.allSatisfy(results.keys.contains)
+        if isTested { return gap(for: names, port: port, expecting: token) }
+        // This can run for each site, so the file is neither flushed nor searched for a key before its removal.
+        guard (try? PrivateFile.replace(file, with: Array(token.utf8), mode: 0o644, flushes: false)) != nil
         else { return nil }
-        defer { _ = try? PrivateFile.remove(file) }
-        return gap(for: hosts.filter { HostName.parse($0) == $0 }, port: port, expecting: token)
+        defer { unlink(file) }
+        return gap(for: names, port: port, expecting: token)
     }
 
     private func gap(for hosts: [String], port: UInt16, expecting body: String) -> CommandFailure? {
