@@ -118,7 +118,8 @@ def test_openbao_or_vault_with_one_nginx(center, program, is_bought):
     web.variables = dict(re.findall(r"(?m)^((?:BAO|VAULT)_\w+)=(.*)", exported))
     if not is_bought:
         center.follow(web, page, "Setup: renewer setup", **with_pebble(center))
-    center.follow(web, page, "Setup: nginx adopt")
+    twice = center.follow(web, page, "Setup: nginx adopt", **{"rm web1": "kmsctl nginx adopt web1.kms --yes; rm web1"})
+    assert f"{WWW}: unchanged" in twice and "replaces the one" not in twice
     center.follow(web, page, "Setup: kmsctl status", **prefix)
     assert_has_run(center, page, "Setup", but="renewer setup" if is_bought else None)
     center.stop_timers()
