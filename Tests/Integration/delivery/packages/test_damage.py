@@ -42,6 +42,9 @@ def center(request, root, debs, tmp_path_factory):
         if not center.cluster:
             center.install_kmsd()
         set_up(center, web)
+        if not center.cluster:
+            kms.shell("install -D -m 0600 /var/lib/kmsd/data/master.key /safe/master.key")
+            kms.shell(code_block("backup.md", "kmsd test-backup"))
         center.damages = list(damages.of_the_kms(kms))
         for machine, files, names in zip(machines, written, installed, strict=True):
             center.damages += [*damages.of_files(machine, files), *damages.of_packages(machine, names)]
@@ -110,6 +113,9 @@ def follow(center, machine, remedy: str):
     command = re.search("`([^`]+)`", remedy)[1]
     for word, value in {"GROUP": "web", "ADDRESS": EMAIL, "COPY": "/root/lost", "URL": center.directory}.items():
         command = command.replace(word, value)
+    if command == "kmsctl server remove NAME":
+        center.kms.shell(f"kmsctl server remove {machine.name} --if-exists --yes")
+        return follow(center, machine, remedy.partition("Then ")[2])
     if command.startswith("kmsctl server add"):
         return join(center, machine)
     if remedy.startswith(("As the administrator", "On kmsd's machine", "On the renewer", "On kms,")):

@@ -197,11 +197,21 @@ def renew_both_sites(center):
     wait_for_new_certificate(center, WWW, old[WWW])
 
 
+def advice(output: str, words: str) -> str:
+    return re.search(f"`({words} [^`]*)`", output)[1]
+
+
 def finish_rotation(center):
-    """Status names the stolen key, and its remedy ends the failure."""
+    """Status names the stolen key, and its remedy ends the failure. Pebble lets only certbot revoke its certificate."""
     status = center.kms.shell("! kmsctl status")
     assert "a stolen key can still sign" in status and not center.is_revoked(center.stolen)
-    center.kms.shell(LOGIN + "; " + re.search("`(kmsctl site rotate [^`]*)`", status)[1] + " --yes")
+    rotate = advice(status, "kmsctl site rotate") + " --yes"
+    refusal = center.kms.shell(f"{LOGIN}; ! {rotate}")
+    center.kms.shell(advice(refusal, "kmsctl cert export"))
+    first = center.servers["web1"]
+    first.machine.write("/root/old.crt", center.kms.machine.read("/root/old.crt"))
+    first.shell(advice(refusal, "certbot revoke") + f" -n --server {center.directory}")
+    center.kms.shell(rotate)
     assert center.is_revoked(center.stolen) and "stolen" not in center.kms.shell("! kmsctl status")
 
 
