@@ -1,6 +1,7 @@
 """The image with the neutral variables, mounted files, any user and the user's own nginx.conf."""
 
 import json
+import re
 
 import pytest
 
@@ -43,6 +44,9 @@ def start(host, first_site):
 
 
 def test_doctor_and_sbom(host, first_site):
+    assert "no backup has been tested" in host.shell("podman exec web kmsctl doctor")
+    steps = re.sub(r"(master\.key|--volume) /", r"\1 $PWD/", code_block("container.md", "test-backup"), count=3)
+    assert "is the current master key" in host.shell("mkdir safe backup\n" + steps + steps)
     assert "All steps pass." in host.shell("podman exec web kmsctl doctor")
     for container, names in {
         "web": ("kms-pkcs11", "kms-openssl-cloudhsm", "kmsctl"),
