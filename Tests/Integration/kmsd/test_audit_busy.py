@@ -41,11 +41,17 @@ class Busy:
         pytest.fail("no new record took the place of an archived one")
 
     def recorded(self) -> int:
-        """Signatures in the archives and in the database, when none waits for its removal."""
+        """Signatures in the archives and in the database, when none waits for its removal.
+
+        A kill can leave a finished archive that the link does not name yet. The database still has those records.
+        """
         self.kms.settle()
         wait_until(lambda: self.kms.sql(REMOVABLE)[0] == 0, "the removal of archived records")
-        (stored,) = self.kms.sql("SELECT count(*) FROM audit WHERE record LIKE '% signed with %'")
-        return stored + sum(" signed with " in r["message"] for path in archives(self.kms.data) for r in records(path))
+        stored, archived = self.kms.sql(
+            "SELECT count(*), (SELECT archived FROM audit_link) FROM audit WHERE record LIKE '% signed with %'"
+        )
+        linked = [path for path in archives(self.kms.data) if path.name <= f"audit-{archived:012}.jsonl.gz"]
+        return stored + sum(" signed with " in r["message"] for path in linked for r in records(path))
 
 
 @pytest.fixture(scope="module")
