@@ -10,13 +10,14 @@ from types import SimpleNamespace
 
 import pytest
 from any_backend import environment
-from cloud_access import credential, printed, recorded_calls
+from cloud_access import credential, option, printed, recorded_calls
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 from fleet import backends
 from key_file_host import Host
 from managed import CLOUDS, Manager, full_access, kind, pem
 
+from advice import advised
 from certificates import HOST
 from kms import toml
 from pages import code_block, examples, page_file, shown_output, shows
@@ -31,6 +32,8 @@ pytestmark = pytest.mark.slow
 SHOP = "shop.example.com"
 KEY = "app-aserracorp-com"
 PAGES = {"aws": "aws-kms.md", "azure": "azure.md", "google": "google.md"}
+# IAM's quota for the inline policies of a user, in characters without white space.
+USER_POLICY_LIMIT = 2048
 # Mocks of the clouds' own tools, which print the credential in `PIN`.
 CLOUD_TOOLS = """
 az() { echo "$PIN"; }
@@ -51,15 +54,19 @@ def publish(stack: ExitStack, chains, folder) -> tuple[str, bytes]:
     return f"https://localhost:{nginx.port}/chains", ca.pem
 
 
-def advice(output: str, start: str) -> list[str]:
-    """The arguments of the printed command that begins with these words."""
-    return shlex.split(re.search(rf"kmsctl ({start}[^`\n]*)", output)[1])
-
-
 def kmsctl(web, *arguments, code: int = 0) -> str:
     result = run(web.binaries.kmsctl, *arguments, env=web.env, check=False)
     assert result.returncode == code, output_of(result)
     return output_of(result)
+
+
+def use_printed_policies(web, backend, documents: dict[str, str], folder) -> tuple:
+    """Gives the web server the printed settings and its credential. Returns the administrator's option."""
+    slot = tomllib.loads(documents["kms-pkcs11.conf"]) | {"ca_certs_file": str(backend.server.ca_file)}
+    slot["api_key"] = credential(backend, documents, "web-server", folder)
+    written(web.settings, toml(slot).encode())
+    pin = credential(backend, documents, "administrator", folder)
+    return "--api-key-file", written(folder / "administrator.pin", pin.encode())
 
 
 def restart(*hosts):
@@ -97,11 +104,15 @@ def test_the_recipe_of_the_page(web, backend, binaries, pebble, tmp_path):
     documents = dict(zip(parts[::2], parts[1::2], strict=True))
     slot = tomllib.loads(settings.text.replace("PROJECT", "shop"))
     assert slot == tomllib.loads(documents["kms-pkcs11.conf"])
-    if grants:
-        files = "".join(f"printf %s {shlex.quote(text)} >{name}\n" for name, text in documents.items())
-        script = "".join(step.text for step in grants).replace("PROJECT", "shop")
-        assert recorded_calls(f"set -e\n{files}{script}", tmp_path / "grants")
-        assert all(account in documents["web-server.sh"] for account in re.findall(r"--service-account (\S+)", script))
+    files = "".join(f"printf %s {shlex.quote(text)} >{name}\n" for name, text in documents.items())
+    script = "".join(step.text for step in grants).replace("PROJECT", "shop")
+    calls = recorded_calls(f"set -e\n{files}{script}", tmp_path / "grants")
+    assert calls
+    assert all(account in documents["web-server.sh"] for account in re.findall(r"--service-account (\S+)", script))
+    if kind(backend) == "aws":
+        attached = {call[1]: documents[option(call, "--policy-document").removeprefix("file://")] for call in calls}
+        assert "kms:CreateKey" not in attached["put-role-policy"] and "kms:CreateKey" in attached["put-user-policy"]
+        assert len("".join(attached["put-user-policy"].split())) <= USER_POLICY_LIMIT
 
     # The mock has another address, and its credential replaces the machine's identity.
     slot |= {name: backend.settings[name] for name in ("api_endpoint", "ca_certs_file")}
@@ -115,13 +126,25 @@ def test_the_recipe_of_the_page(web, backend, binaries, pebble, tmp_path):
 
 
 @backends(*CLOUDS)
+def test_a_bought_certificate_in_the_original_file(web, backend, binaries, tmp_path):
+    documents = printed(binaries, backend, tmp_path / "print")
+    as_admin = use_printed_policies(web, backend, documents, tmp_path)
+    name = "bought.example.com"
+    web.add_site(name)
+    web.start()
+    web.adopt(*as_admin, "--no-timer")
+    bought = web.ca.issue(name, SimpleNamespace(public_key=web.served(name).public_key), end=NOW + 200 * DAY)
+    written(web.root / f"{name}.crt", pem(bought))
+    assert web.served(name) != bought
+    web("sync")
+    assert web.served(name) == bought and web.uses_kms(name) and web("sync") == ""
+
+
+@backends(*CLOUDS)
 def test_a_whole_life_with_the_printed_policies(web, backend, binaries, nginx_module, pebble, tmp_path):
     documents = printed(binaries, backend, tmp_path / "print", group='web "*" ${x}')
-    slot = tomllib.loads(documents["kms-pkcs11.conf"]) | {"ca_certs_file": str(backend.server.ca_file)}
-    slot["api_key"] = credential(backend, documents, "web-server", tmp_path)
-    pin = credential(backend, documents, "administrator", tmp_path)
-    as_admin = ("--api-key-file", written(tmp_path / "administrator.pin", pin.encode()))
-    written(web.settings, toml(slot).encode())
+    as_admin = use_printed_policies(web, backend, documents, tmp_path)
+    settings = web.settings.read_bytes()
     if kind(backend) == "aws":
         backend.server.account.tag_lag = 2
         backend.make_key("p256", "another-groups")
@@ -150,7 +173,7 @@ def test_a_whole_life_with_the_printed_policies(web, backend, binaries, nginx_mo
     def other_server(name: str) -> Host:
         (tmp_path / name).mkdir()
         host = web.enter_context(Host(binaries, nginx_module, backend, tmp_path / name))
-        written(host.settings, toml(slot).encode())
+        written(host.settings, settings)
         host.env["SSL_CERT_FILE"], host.clients = str(trust), web.clients
         return host
 
@@ -178,10 +201,10 @@ def test_a_whole_life_with_the_printed_policies(web, backend, binaries, nginx_mo
     outdated = chain_file.read_bytes()
     if kind(backend) == "aws":
         assert f"nginx sync --site {HOST} --key NEW" in kmsctl(web, "site", "rotate", HOST, *as_admin, code=5)
-    kmsctl(web, *advice(adoption, "key (?:rotate|generate)"), *as_admin)
+    kmsctl(web, *advised(adoption, "kmsctl key (?:rotate|generate)"), *as_admin)
     restart(web, second)
     with web.traffic():
-        moved = kmsctl(web, *advice(adoption, "nginx sync --site")) if kind(backend) == "aws" else web("sync")
+        moved = kmsctl(web, *advised(adoption, "kmsctl nginx sync --site")) if kind(backend) == "aws" else web("sync")
     assert web.served().public_key() != first.public_key() and web("sync") == ""
     restart(second)
     follow(second)
@@ -206,13 +229,13 @@ def test_a_whole_life_with_the_printed_policies(web, backend, binaries, nginx_mo
     restart(web, second)
 
     if kind(backend) == "aws":
-        kmsctl(web, *advice(adoption, "nginx sync --site"))
-        kmsctl(web, *advice(moved, "key disable"), "--yes", *as_admin)
+        kmsctl(web, *advised(adoption, "kmsctl nginx sync --site"))
+        kmsctl(web, *advised(moved, "kmsctl key disable"), "--yes", *as_admin)
         # These servers are late, so their key no longer signs.
         follow(second, third)
 
     shop.unlink()
-    kmsctl(web, *advice(web("remove", SHOP, "--yes"), "key delete"), "--yes", *as_admin)
+    kmsctl(web, *advised(web("remove", SHOP, "--yes"), "kmsctl key delete"), "--yes", *as_admin)
     assert web("sync") == "" and [site["name"] for site in web.sites()] == [KEY]
 
     # Azure and Google keep the name of a deleted key.
@@ -249,12 +272,12 @@ def test_aws_with_the_manuals_policy_for_single_keys(web, backend, tmp_path):
     assert aws.operations["CreateKey"] == created + 2 and all(map(web.uses_kms, names))
 
     # The site has a CA without ACME.
-    generate, move = advice(output, "key generate"), advice(output, "nginx sync --site")
+    generate, move = advised(output, "kmsctl key generate"), advised(output, "kmsctl nginx sync --site")
     key = json.loads(kmsctl(web, *generate, "--json", *as_admin))["kid"]
     assert "kms:DescribeKey" in kmsctl(web, *move, code=1)
     own["Statement"].append(own["Statement"][0] | {"Resource": f"arn:aws:kms:{REGION}:{OWN_ACCOUNT}:key/{key}"})
-    request = advice(kmsctl(web, *move, code=5), "cert request")
-    assert request == advice(output, "cert request")
+    request = advised(kmsctl(web, *move, code=5), "kmsctl cert request")
+    assert request == advised(output, "kmsctl cert request")
     csr = x509.load_pem_x509_csr(kmsctl(web, *request).encode())
     certificate = web.ca.issue(names[0], SimpleNamespace(public_key=csr.public_key), end=NOW + 200 * DAY)
     written(web.root / f"{names[0]}.crt", pem(certificate))
@@ -294,7 +317,7 @@ def test_transit_is_checked_before_the_import_and_renews_after_a_rotation(web, b
     assert bao.send("GET", f"transit/keys/{KEY}", None, bao.root)[0] == 404
     bao.ask("PUT", "sys/policies/acl/one", {"policy": rules})
     assert "--api-key-file" in web("adopt", "--dry-run", *web.renewal(pebble), code=1)
-    rotate = advice(web.adopt(*as_admin, *web.renewal(pebble)), "key rotate")
+    rotate = advised(web.adopt(*as_admin, *web.renewal(pebble)), "kmsctl key rotate")
     assert web("sync") == ""
     for version, retires in ((2, False), (3, True)):
         old = web.served()

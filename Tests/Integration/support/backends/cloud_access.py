@@ -13,7 +13,7 @@ from services.google_keys import RING
 from tls_material import written
 
 VAULT = "/subscriptions/s/resourceGroups/g/providers/Microsoft.KeyVault/vaults/v"
-# It records its arguments in place of `az` and `gcloud`. No role exists yet.
+# It records its arguments in place of `aws`, `az` and `gcloud`. No role exists yet.
 RECORDER = f"""#!{sys.executable}
 import json, sys
 print(json.dumps(sys.argv[1:]), file=open("calls", "a"))
@@ -32,7 +32,7 @@ def printed(binaries, backend, folder: Path, group: str = "web") -> dict[str, st
 
 def recorded_calls(script: str, folder: Path) -> list[list[str]]:
     folder.mkdir()
-    for name in ("az", "gcloud"):
+    for name in ("aws", "az", "gcloud"):
         written(folder / name, RECORDER.encode()).chmod(0o755)
     env = clean_environment(RESOURCE_GROUP="g")
     run("sh", "-c", script, env=env | {"PATH": f"{folder}:{env['PATH']}"}, cwd=folder)
