@@ -1,7 +1,5 @@
 """Commands pick the credential that can do their job, and no name makes one succeed without effect."""
 
-import re
-import shlex
 import shutil
 from types import SimpleNamespace
 
@@ -11,6 +9,7 @@ from managed import pem
 from server_group import ServerGroup
 from transit_admin import TransitAdmin
 
+from advice import advised
 from certificates import HOST
 from kms import running_kms, wrong_secret
 from processes import clean_environment, output_of, run
@@ -84,8 +83,7 @@ def administrator(group, web=None) -> dict:
 
 
 def printed(text: str, start: str, **values) -> list[str]:
-    words = shlex.split(re.search(rf"kmsctl ({start}[^`\n]*)", text)[1])
-    return [str(values.get(word, word)) for word in words]
+    return [str(values.get(word, word)) for word in advised(text, f"kmsctl {start}")]
 
 
 @pytest.mark.slow

@@ -9,6 +9,7 @@ import pytest
 from legos import install_lego
 from renewer_host import RenewerHost, ReportingServer, key_digest, names_of
 
+from advice import advised
 from processes import wait_until
 from services.pebble import Pebble
 from tls_material import key_der, make_key
@@ -51,7 +52,7 @@ def test_a_new_site_is_tested_once_and_a_failure_stays_visible(host):
         assert "in a test order, the CA reports unauthorized" in output
     assert "the CA reports unauthorized" in listed(host, code=2)
     host.unanswered.clear()
-    host(*host.advised(output, "kmsctl site renew"), "--state", host.state, env=host.timer_env)
+    host(*advised(output, "kmsctl site renew"), "--state", host.state, env=host.timer_env)
     issued = host.pebble.issued()
     assert "successful order" not in listed(host) and host.renew() == ""
     assert (host.stored(KEY), host.pebble.issued()) == (old, issued)
@@ -88,7 +89,7 @@ def test_a_profile_that_lego_lacks(host, monkeypatch):
     output = host.renew(code=6)
     assert "shop.example.com" not in output and "the installed lego lacks" in output
     assert not (host.folder / ".lego").exists()
-    host(*host.advised(output, "kmsctl site add"), "--state", host.state)
+    host(*advised(output, "kmsctl site add"), "--state", host.state)
     assert proven(host) == 2
 
 
@@ -117,7 +118,7 @@ def test_a_key_that_the_renewer_cannot_replace_gets_no_certificate(host):
     assert "APPMANAGEABLE" in host.renew(code=6)
     output = host.site("renew", WWW, code=1)
     assert host.pebble.issued() == issued
-    host(*host.advised(output, "kmsctl site rotate"), "--state", host.state)
+    host(*advised(output, "kmsctl site rotate"), "--state", host.state)
     assert key_digest(host.stored(KEY)) != key_digest(old) and host.renew() == ""
 
 
@@ -164,14 +165,14 @@ def test_only_the_named_name_goes(host):
     output = host("site", "remove", "old.example.com", "--yes", "--force", code=1)
     assert set(host.objects()) == before
     host.unanswered.add("old.example.com")
-    drop = (*host.advised(output, "kmsctl site renew"), "--state", host.state)
+    drop = (*advised(output, "kmsctl site renew"), "--state", host.state)
     host(*drop, env=host.timer_env)
     assert names_of(host.stored(KEY)) == names_of(host.stored(f"{KEY}-rsa")) == {WWW} and host.renew() == ""
     assert "does not have the name" in host(*drop, code=5)
     assert "no name left" in host.site("renew", WWW, "--drop", WWW, code=1)
     assert {row["key"] for row in host.json("cert", "list", WWW)} == {KEY, f"{KEY}-rsa"}
     output = host.site("add", WWW, "a.example.com", "--key", KEY)
-    host(*host.advised(output, "kmsctl site add"), "--state", host.state)
+    host(*advised(output, "kmsctl site add"), "--state", host.state)
     assert names_of(host.stored(f"{KEY}-rsa")) == {WWW, "a.example.com"}
     output = host("site", "remove", KEY, "--yes")
     assert "a.example.com" in output and f"site remove {KEY}-rsa" in output
@@ -203,7 +204,7 @@ def test_a_reused_validation_proves_nothing(host):
     assert "has not reported a successful order" in listed(host)
     output = host.renew(code=6)
     assert "unauthorized for old.example.com:" in output
-    host(*host.advised(output, f"kmsctl site renew {KEY} --drop"), "--state", host.state)
+    host(*advised(output, f"kmsctl site renew {KEY} --drop"), "--state", host.state)
     assert proven(host) == 1 and names_of(host.stored(KEY)) == {WWW}
 
 

@@ -10,6 +10,7 @@ from fleet import metrics
 from legos import install_lego, lego_command
 from renewer_host import RenewerHost, ReportingServer, key_digest, names_of
 
+from advice import advised
 from tls_material import written
 
 pytestmark = pytest.mark.slow
@@ -208,7 +209,7 @@ def test_a_lost_account_key_is_never_replaced_silently(host, pebble):
     issued = pebble.issued()
     output = host.renew(code=2)
     assert "--new-account" in host.setup(code=2) and pebble.issued() == issued
-    host(*host.advised(output, "kmsctl renewer setup"), "--state", host.state, "--no-timer")
+    host(*advised(output, "kmsctl renewer setup"), "--state", host.state, "--no-timer")
     host.thumbprint = host.record()["thumbprint"]
     assert "renewed" in host.renew()
 
@@ -229,7 +230,7 @@ def test_a_restored_kmsd(host):
     host.kms.start()
     assert host.stored("www-example-com") == old
     output, thumbprint = host.renew(code=4), host.thumbprint
-    host(*host.advised(output, "kmsctl renewer setup"), "--state", host.state, "--no-timer")
+    host(*advised(output, "kmsctl renewer setup"), "--state", host.state, "--no-timer")
     assert host.record()["thumbprint"] == thumbprint and "renewed" in host.renew()
 
 

@@ -7,6 +7,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 from renewer_host import RenewerHost, ReportingServer, key_digest, names_of
 
+from advice import advised
 from processes import PATIENCE, run, wait_until
 from services.pebble import Pebble
 from tls_material import written
@@ -122,7 +123,7 @@ def test_a_ca_without_acme(host, pebble):
     output = host("site", "add", WWW, "--csr", csr)
     assert not host.json("site", "add", WWW, "--csr", csr)["changed"] and host.renew() == ""
     first = buy(host, csr)
-    host(*host.advised(output, "kmsctl cert import"))
+    host(*advised(output, "kmsctl cert import"))
     assert host.stored(KEY) == first and not host.json("site", "add", WWW)["changed"]
 
     assert "--csr" in host("site", "rotate", WWW, code=2)
@@ -135,7 +136,7 @@ def test_a_ca_without_acme(host, pebble):
 
     output = host("site", *COMPROMISED, "--csr", csr, code=3)
     third = buy(host, csr)
-    host(*host.advised(output, "kmsctl cert import"))
+    host(*advised(output, "kmsctl cert import"))
     output = host("site", *COMPROMISED, "--force", code=6)
     assert all(f"{one.serial_number:X}" in output for one in (first, second)) and "confirmed" not in output
     assert key_states(host) == ["Active", "Compromised", "Compromised"] and host.stored(KEY) == third
@@ -233,8 +234,8 @@ def test_the_certificate_of_another_account(host, pebble):
     output = host.site(*COMPROMISED, "--force", code=6)
     assert "the old key is revoked" in output and f"{old.serial_number:X}" in output and "has confirmed" not in output
     assert key_states(host) == ["Active", "Compromised"] and pebble.status(old.serial_number)["Status"] == "Valid"
-    host(*host.advised(output, "kmsctl cert export"))
-    run(*certbot, *host.advised(output, "certbot revoke"), env=env, cwd=host.folder)
+    host(*advised(output, "kmsctl cert export"))
+    run(*certbot, *advised(output, "certbot revoke"), env=env, cwd=host.folder)
     assert pebble.status(old.serial_number)["Status"] == "Revoked"
     assert "has confirmed" in host.site(*COMPROMISED) and key_states(host) == ["Active", "Compromised"]
 
@@ -279,7 +280,7 @@ def test_remove_protects_servers_and_can_be_undone(host):
     output = host("site", "remove", WWW, "--yes", "--force")
     assert "site remove" in host.site("add", WWW, code=1)
     for start in (f"kmsctl key restore {KEY} ", f"kmsctl key restore {KEY}-cert"):
-        host(*host.advised(output, start))
+        host(*advised(output, start))
     assert not host.site_json("add", WWW)["changed"] and host.stored(KEY) == certificate
     web1.report()
     assert host.json("site", "remove", WWW, "--yes")["changed"]

@@ -3,8 +3,6 @@
 import base64
 import hashlib
 import json
-import re
-import shlex
 import sys
 import threading
 from contextlib import ExitStack
@@ -101,10 +99,6 @@ class RenewerHost(ExitStack):
 
     def json(self, *arguments, **options):
         return json.loads(self.result(*arguments, "--json", **options).stdout)
-
-    def advised(self, output: str, start: str) -> list[str]:
-        """The arguments of the command that the output recommends."""
-        return shlex.split(re.search(rf"{start}[^`\n]*", output)[0])[1:]
 
     def setup(self, *options, group="web", state=None, code: int = 0):
         """Returns the JSON result, or else the error. The web servers follow the account."""
