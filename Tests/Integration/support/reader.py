@@ -7,7 +7,7 @@ from pathlib import Path
 
 from certificates import Authority, make_rsa_key, public_half
 from kms import Binaries
-from pages import ROOT, Block, examples, page_file, procedure
+from pages import ROOT, Block, code_block, examples, page_file, procedure
 from processes import clean_environment, output_of, run
 from systemd_machine import SystemdMachine
 
@@ -51,6 +51,11 @@ class Operator:
     def do(self, examples: list[Block], folder: str = "/root", **environment: str) -> str:
         """Does what examples of a page say."""
         return self.shell("\n".join(f": {block.place}\n{block.script}" for block in examples), folder, **environment)
+
+    def prove_backup(self) -> str:
+        """Copies kmsd's master key and tests a backup with the copy, as backup.md says. Status warns until then."""
+        steps = [code_block("backup.md", words) for words in ("install -m 0600", "kmsd test-backup")]
+        return self.shell("mkdir -p /safe\n" + "".join(steps))
 
 
 class Reader(Operator):

@@ -43,8 +43,7 @@ def center(request, root, debs, tmp_path_factory):
             center.install_kmsd()
         set_up(center, web)
         if not center.cluster:
-            kms.shell("install -D -m 0600 /var/lib/kmsd/data/master.key /safe/master.key")
-            kms.shell(code_block("backup.md", "kmsd test-backup"))
+            kms.prove_backup()
         center.damages = list(damages.of_the_kms(kms))
         for machine, files, names in zip(machines, written, installed, strict=True):
             center.damages += [*damages.of_files(machine, files), *damages.of_packages(machine, names)]

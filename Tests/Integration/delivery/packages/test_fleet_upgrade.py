@@ -6,7 +6,6 @@ The last release leaves an unfinished replacement of a stolen key, and an announ
 """
 
 import os
-import re
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -14,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from advice import advised_line
 from certificates import HOST
 from clients.tls_client import Traffic, both_versions, connect
 from pages import ROOT, code_block
@@ -197,20 +197,16 @@ def renew_both_sites(center):
     wait_for_new_certificate(center, WWW, old[WWW])
 
 
-def advice(output: str, words: str) -> str:
-    return re.search(f"`({words} [^`]*)`", output)[1]
-
-
 def finish_rotation(center):
     """Status names the stolen key, and its remedy ends the failure. Pebble lets only certbot revoke its certificate."""
     status = center.kms.shell("! kmsctl status")
     assert "a stolen key can still sign" in status and not center.is_revoked(center.stolen)
-    rotate = advice(status, "kmsctl site rotate") + " --yes"
+    rotate = advised_line(status, "kmsctl site rotate") + " --yes"
     refusal = center.kms.shell(f"{LOGIN}; ! {rotate}")
-    center.kms.shell(advice(refusal, "kmsctl cert export"))
+    center.kms.shell(advised_line(refusal, "kmsctl cert export"))
     first = center.servers["web1"]
     first.machine.write("/root/old.crt", center.kms.machine.read("/root/old.crt"))
-    first.shell(advice(refusal, "certbot revoke") + f" -n --server {center.directory}")
+    first.shell(advised_line(refusal, "certbot revoke") + f" -n --server {center.directory}")
     center.kms.shell(rotate)
     assert center.is_revoked(center.stolen) and "stolen" not in center.kms.shell("! kmsctl status")
 
@@ -239,8 +235,7 @@ def test_sites_renew_after_each_machines_upgrade(center, release):
 
 def test_the_further_steps_leave_no_warning(center):
     center.kms.shell("systemctl enable kmsd; systemctl start kms-status.timer kmsd-backup")
-    center.kms.shell(f"install -D -m 0600 {DATA}/master.key /safe/master.key")
-    center.kms.shell(code_block("backup.md", "kmsd test-backup"))
+    center.kms.prove_backup()
     center.run_timers()
     assert "3 current" in center.kms.shell(f"kmsctl site list {WWW}") and verdict(center) == "recovered"
     for machine in center.order:

@@ -77,14 +77,13 @@ def test_a_site_and_a_kms(server, pebble):
     """)
     with constant_handshakes(server, pebble):
         server.shell(offline(code_block("install.md", "signed-by")))
-    server.shell(f"""
+    server.shell("""
         apt-get install kmsd
         kmsd init --data /var/lib/kmsd/data
         systemctl enable --now kmsd
         kmsctl login --user admin@localhost --endpoint https://localhost:8443 --ca-file /var/lib/kmsd/data/ca.pem
-        install -D -m 0600 /var/lib/kmsd/data/master.key /safe/master.key
-        {code_block("backup.md", "kmsd test-backup")}
     """)
+    server.prove_backup()
 
 
 def test_adoption_renewal_and_undo(server, pebble):
