@@ -40,7 +40,7 @@ class Busy:
                 return
         pytest.fail("no new record took the place of an archived one")
 
-    def recorded(self) -> int:
+    def recorded(self, after_kill: bool = False) -> int:
         """Signatures in the archives and in the database, when none waits for its removal.
 
         A kill can leave a finished archive that the link does not name yet. The database still has those records.
@@ -50,8 +50,10 @@ class Busy:
         stored, archived = self.kms.sql(
             "SELECT count(*), (SELECT archived FROM audit_link) FROM audit WHERE record LIKE '% signed with %'"
         )
-        linked = [path for path in archives(self.kms.data) if path.name <= f"audit-{archived:012}.jsonl.gz"]
-        return stored + sum(" signed with " in r["message"] for path in linked for r in records(path))
+        paths = archives(self.kms.data)
+        if after_kill:
+            paths = [path for path in paths if path.name <= f"audit-{archived:012}.jsonl.gz"]
+        return stored + sum(" signed with " in r["message"] for path in paths for r in records(path))
 
 
 @pytest.fixture(scope="module")
@@ -74,7 +76,7 @@ def test_killed_meanwhile(busy):
     assert "all is well" in busy.kms.verify()
     busy.kms.start()
     busy.connect()
-    assert busy.recorded() == busy.signatures
+    assert busy.recorded(after_kill=True) == busy.signatures
 
 
 def test_a_changed_link_removes_no_record_and_stops_no_signature(busy):
