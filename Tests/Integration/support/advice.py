@@ -1,16 +1,20 @@
-"""The commands that kmsctl recommends in its output."""
+"""The commands that kmsctl recommends in its output. `start` is a regular expression for a command's first words."""
 
 import re
 import shlex
 
 
-def advised_line(output: str, start: str) -> str:
-    """The first command that begins with this regular expression, for a shell."""
-    found = re.search(rf"{start}[^`\n]*", output)
-    assert found, f"No command begins with {start}:\n{output}"
-    return found[0]
-
-
 def advised(output: str, start: str) -> list[str]:
-    """The arguments of that command, without its program."""
-    return shlex.split(advised_line(output, start))[1:]
+    """The arguments of the first such command, which ends at a backtick or with its line."""
+    return shlex.split(_first(rf"({start}[^`\n]*)", output))[1:]
+
+
+def quoted_advice(output: str, start: str) -> str:
+    """The first such command that stands in backticks, for a shell."""
+    return _first(f"`({start}[^`]*)`", output)
+
+
+def _first(pattern: str, output: str) -> str:
+    found = re.search(pattern, output)
+    assert found, f"No command matches {pattern}:\n{output}"
+    return found[1]

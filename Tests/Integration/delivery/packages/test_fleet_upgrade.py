@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from advice import advised_line
+from advice import quoted_advice
 from certificates import HOST
 from clients.tls_client import Traffic, both_versions, connect
 from pages import ROOT, code_block
@@ -201,12 +201,12 @@ def finish_rotation(center):
     """Status names the stolen key, and its remedy ends the failure. Pebble lets only certbot revoke its certificate."""
     status = center.kms.shell("! kmsctl status")
     assert "a stolen key can still sign" in status and not center.is_revoked(center.stolen)
-    rotate = advised_line(status, "kmsctl site rotate") + " --yes"
+    rotate = quoted_advice(status, "kmsctl site rotate ") + " --yes"
     refusal = center.kms.shell(f"{LOGIN}; ! {rotate}")
-    center.kms.shell(advised_line(refusal, "kmsctl cert export"))
+    center.kms.shell(quoted_advice(refusal, "kmsctl cert export "))
     first = center.servers["web1"]
     first.machine.write("/root/old.crt", center.kms.machine.read("/root/old.crt"))
-    first.shell(advised_line(refusal, "certbot revoke") + f" -n --server {center.directory}")
+    first.shell(quoted_advice(refusal, "certbot revoke ") + f" -n --server {center.directory}")
     center.kms.shell(rotate)
     assert center.is_revoked(center.stolen) and "stolen" not in center.kms.shell("! kmsctl status")
 

@@ -1,12 +1,12 @@
 """A server that renews for itself: its last result, and the loss of its folder."""
 
-import re
 import shlex
 import shutil
 
 import pytest
 from fleet import backends
 
+from advice import quoted_advice
 from certificates import HOST
 from processes import output_of, run
 
@@ -36,7 +36,7 @@ def kmsctl(web, *arguments, code=0):
 
 
 def advice(output, words):
-    return shlex.split(re.search(f"`kmsctl ([^`]*{words}[^`]*)`", output)[1].replace("ADDRESS", "admin@example.com"))
+    return shlex.split(quoted_advice(output, f"kmsctl [^`]*{words}").replace("ADDRESS", "admin@example.com"))[1:]
 
 
 def resume_renewal(web, output):

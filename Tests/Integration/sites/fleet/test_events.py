@@ -2,6 +2,7 @@
 
 import json
 import re
+import shlex
 import socket
 from datetime import UTC, datetime
 from types import SimpleNamespace
@@ -10,7 +11,7 @@ import pytest
 from managed import pem
 from server_group import ServerGroup
 
-from advice import advised
+from advice import quoted_advice
 from certificates import HOST
 from kms import running_kms
 from kmsd_checks.fake_clock import Clock
@@ -75,6 +76,10 @@ def assert_noticed(group, words, sync_code=0):
     return own
 
 
+def advised(output, words):
+    return shlex.split(quoted_advice(output, f"kmsctl {words}"))[1:]
+
+
 def test_a_name_that_leads_elsewhere(group, pebble):
     proof = f"the last proven order was on {datetime.now(UTC):%Y-%m-%d}"
     assert proof in renewer(group, "status", "--json") and proof in group.admin("status")
@@ -84,7 +89,7 @@ def test_a_name_that_leads_elsewhere(group, pebble):
     finally:
         pebble.resolve(HOST, None)
     assert "in a test order" in group.admin("status", code=2)
-    renewer(group, *advised(renewer(group, "status", code=2), "kmsctl site renew"))
+    renewer(group, *advised(renewer(group, "status", code=2), "site renew"))
     assert_healthy(group)
 
 
@@ -97,7 +102,7 @@ def test_only_a_real_order_ends_a_real_orders_failure(group, pebble):
     renewer(group, "site", "renew", HOST, "--dry-run")
     status = renewer(group, "status", code=2)
     assert status.startswith("The sites are up. To fix: ") and "DNS" in status and "firewall" in status
-    command = advised(status, "kmsctl site renew")
+    command = advised(status, "site renew")
     assert "--dry-run" not in command
     renewer(group, *command)
     renewer(group, "renewer", "run")
@@ -253,7 +258,7 @@ def test_a_name_that_the_certificate_lacks(group, is_copy):
     names = NEW if is_copy else f"{HOST} {NEW} localhost 10.0.0.1 web1.internal"
     block.write_text(text * is_copy + text.replace(f"server_name {HOST}", f"server_name {names}"))
     web.nginx.reload()
-    command = advised(assert_noticed(group, NEW), "kmsctl site add")
+    command = advised(assert_noticed(group, NEW), "site add")
     assert command[2:] == [HOST, NEW] and NEW in output_of(web.doctor())
     run(group.binaries.kmsctl, *command, "--wait=0s", group.state, env=group.env, check=False)
     web("sync")
@@ -304,7 +309,7 @@ def test_a_replaced_api_key(group):
     assert_healthy(group)
 
     group.admin("app", "reset-key", f"{group.name}-renewer", "--keep-old=1h", "--output", new)
-    command = advised(renewer(group, "status", code=2), "kmsctl renewer setup")
+    command = advised(renewer(group, "status", code=2), "renewer setup")
     group.admin(*command, group.state, "--no-timer")
     assert_healthy(group)
 
