@@ -5,13 +5,25 @@ from pathlib import Path
 import pytest
 
 SAMPLES = Path(__file__).resolve().parents[1] / "delivery/released"
+# The commands, options, routes and settings of the last release.
+INTERFACE = SAMPLES / "interface.txt"
+RELEASES = [
+    "format-1-b111c99",
+    "format-2-c1a02a8",
+    "format-3-035805e4",
+    "format-4-67051451",
+    "format-5-6632af3b",
+    "format-6-e00f0182",
+    "format-6-f4f639f6",
+    "format-6-b82171b2",
+]
 OLDEST = 0
 NEWEST = -1
 
 
 def releases_with(file: str) -> list[str]:
     """The folders that have this sample, oldest first."""
-    return sorted(path.parent.name for path in SAMPLES.glob(f"format-*/{file}"))
+    return [name for name in RELEASES if (SAMPLES / name / file).exists()]
 
 
 def each_release(file: str = "facts.json", *, quick: list[int]):

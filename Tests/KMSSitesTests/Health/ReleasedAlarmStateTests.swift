@@ -21,7 +21,8 @@ struct ReleasedAlarmStateTests {
     }
 
     /// In the first check, NGINX is stopped and a renewal has failed. In the second check, NGINX runs again.
-    @Test(arguments: ["format-6-f4f639f6"]) func theStoredStateDecidesTheNextVerdict(release: String) throws {
+    @Test(arguments: ["format-6-f4f639f6", "format-6-b82171b2"])
+    func theStoredStateDecidesTheNextVerdict(release: String) throws {
         let file = URL(
             filePath: "../../Integration/delivery/released/\(release)/failure.json",
             relativeTo: URL(filePath: #filePath))

@@ -4,13 +4,14 @@ cd Tests/Integration
 PYTHONPATH=support:support/backends ../../.venv/bin/python delivery/released/record.py CLONE BUILD NGINX_MODULE FOLDER
 
 CLONE is at the released commit. BUILD has its programs, and NGINX_MODULE is its module for this machine's NGINX.
-FOLDER is new and beside this file.
+FOLDER is new and beside this file. Add its name to RELEASES in support/releases.py.
 """
 
 import base64
 import gzip
 import json
 import os
+import shutil
 import socket
 import sqlite3
 import sys
@@ -18,7 +19,7 @@ import tempfile
 from contextlib import closing
 from pathlib import Path
 
-from recorded_fleet import record_fleet
+from recorded_fleet import record_fleet, record_theft
 from recorded_host import record_host
 from recorded_reports import record_reports
 
@@ -26,6 +27,7 @@ from certificates import Authority
 from interface import interface
 from kms import KMS, P256_KEY, RSA_KEY, Binaries, running_kms
 from processes import run
+from releases import INTERFACE
 
 HOST_NAME = "recorded"
 TEXT = base64.b64encode(b"sixteen bytes...").decode()
@@ -60,9 +62,11 @@ def fill(kms: KMS) -> list[list]:
 
 
 def record_backup(kms: KMS, folder: Path):
-    """An SQL dump would lose the file's header."""
+    """An SQL dump would lose the file's header. The test of the backup leaves its proof in the data folder."""
     backup = kms.directory / "backup"
     run(kms.program, "backup", "--data", kms.data, backup)
+    saved_key = shutil.copy(kms.data / "master.key", kms.directory)
+    run(kms.program, "test-backup", "--data", kms.data, "--master-key-file", saved_key, backup)
     (folder / "backup.gz.base64").write_bytes(base64.encodebytes(gzip.compress(backup.read_bytes(), mtime=0)))
 
 
@@ -78,13 +82,14 @@ def record_archives(kmsd: Path, data: Path, folder: Path):
 def record(clone: Path, build: Path, nginx_module: Path, folder: Path):
     binaries = Binaries(build / "libkms_pkcs11.so", build / "kmsd", build / "kmsctl")
     folder.mkdir()
-    (folder / "interface.txt").write_text("".join(f"{line}\n" for line in sorted(interface(clone, binaries))))
+    INTERFACE.write_text("".join(f"{line}\n" for line in sorted(interface(clone, binaries))))
     with tempfile.TemporaryDirectory() as place:
         with running_kms(binaries, Path(place, "kms")) as kms:
             kms.populate(Authority(Path(place, "ca")))
             facts = {"api_key": kms.api_key, "password": kms.password_file.read_text(), "uses": fill(kms)}
             web_server = record_host(kms, nginx_module, Path(place))
             fleet, failure = record_fleet(kms, nginx_module, Path(place))
+            theft = record_theft(kms, nginx_module, Path(place))
             facts["lists"] = {path: kms.ask("GET", path) for path in LISTS}
             facts["log"] = kms.ask("GET", "/sys/v1/logs")["hits"]
             record_backup(kms, folder)
@@ -100,6 +105,7 @@ def record(clone: Path, build: Path, nginx_module: Path, folder: Path):
     (folder / "web-server.json").write_text(json.dumps(web_server, indent=1) + "\n")
     (folder / "failure.json").write_text(json.dumps(failure, indent=1) + "\n")
     (folder / "fleet.json").write_text(json.dumps(fleet, indent=1) + "\n")
+    (folder / "theft.json").write_text(json.dumps(theft, indent=1) + "\n")
     (folder / "facts.json").write_text(json.dumps(facts, indent=1, sort_keys=True) + "\n")
 
 

@@ -1,4 +1,4 @@
-"""What a released version offered is still there, and what its kmsd stored opens whole.
+"""What the last release offered is still there, and what each release's kmsd stored opens whole.
 
 record.py has made a folder for each release. Its keys and passwords protect nothing.
 """
@@ -16,7 +16,7 @@ import pytest
 
 from interface import interface
 from processes import clean_environment, output_of, run
-from releases import NEWEST, OLDEST, each_release
+from releases import INTERFACE, NEWEST, OLDEST, RELEASES, SAMPLES, each_release
 
 # Use changes them.
 MOVING = {"lastused_at", "last_logged_in_at"}
@@ -35,13 +35,12 @@ def assert_kept(old, new, place: str):
         assert new == old, place
 
 
-@pytest.fixture(scope="module")
-def todays_interface(root, binaries):
-    return interface(root, binaries)
+def test_commands_options_routes_and_settings(root, binaries):
+    assert set(INTERFACE.read_text().splitlines()) - interface(root, binaries) == set()
 
 
-def test_commands_options_routes_and_settings(todays_interface, release):
-    assert set((release / "interface.txt").read_text().splitlines()) - todays_interface == set()
+def test_each_sample_is_tested():
+    assert sorted(RELEASES) == sorted(path.parent.name for path in SAMPLES.glob("format-*/facts.json"))
 
 
 def assert_is_whole(kms, facts):
@@ -65,6 +64,13 @@ def test_a_released_backup_is_restored(old, release, facts, tmp_path):
         assert_is_whole(old, facts)
     finally:
         old.stop()
+
+
+@pytest.mark.parametrize("release", ["format-6-b82171b2"], indirect=True)
+def test_the_proof_of_a_backup_holds(upgraded):
+    assert "untested_master_key" not in upgraded.ask("GET", "/sys/v1/backup")
+    (upgraded.data / "backup.tested").unlink()
+    assert upgraded.ask("GET", "/sys/v1/backup")["untested_master_key"]
 
 
 def test_data(binaries, upgraded, facts):
@@ -112,11 +118,14 @@ def test_verify_finds_damage(binaries, old, change, finding):
 
 @pytest.mark.slow
 def test_commands_need_no_earlier_start(binaries, old, release, tmp_path):
-    """Each command of the release gets the directory as the release left it."""
-    offered = {line.split()[1] for line in (release / "interface.txt").read_text().splitlines() if line[:5] == "kmsd "}
+    """Each released command gets the directory as its release left it."""
+    offered = {line.split()[1] for line in INTERFACE.read_text().splitlines() if line[:5] == "kmsd "}
     tested_above = {"serve", "verify", "backup", "test-backup", "restore"}
     commands = {word for word in offered if word[0] != "-"} - tested_above - {"init", "help"}
     assert "rotate-master-key" in commands
+    if release.name == RELEASES[OLDEST]:
+        # These never migrate, and ask for one start of kmsd.
+        commands -= {"allow-export", "archive-log"}
     environment = clean_environment(KMSD_NEW_PASSPHRASE="a rather long passphrase")
     member = ["--user", "member@example.org"]
     options = {

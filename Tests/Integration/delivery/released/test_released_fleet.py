@@ -4,8 +4,8 @@ import json
 import re
 
 import pytest
-from recorded_failure import renewal_result, status_command, with_todays_paths
-from recorded_fleet import GROUP, SITE, as_renewer, recorded_ca
+from recorded_failure import renewal_result, renewer_environment, status_command, with_todays_paths
+from recorded_fleet import GROUP, SITE, STOLEN_GROUP, STOLEN_SITE, as_renewer, recorded_ca
 from recorded_host import restored_host
 
 from processes import output_of, run
@@ -75,3 +75,23 @@ def test_a_stored_failure_is_reported_until_its_remedy_succeeds(web, release):
     assert json.loads(result)["proof"]["failure"]["message"] in problem["detail"]
     as_renewer(web, *re.search("`kmsctl (site renew .*?)`", problem["remedy"])[1].split())
     assert problems() == []
+
+
+@each_release("theft.json", quick=[NEWEST])
+def test_the_renewer_finishes_the_replacement_of_a_stolen_key(release, upgraded, nginx_module, pebble, tmp_path):
+    def usable_keys() -> int:
+        objects = upgraded.json("key", "list", "--group", STOLEN_GROUP)
+        return [key["state"] for key in objects if key["obj_type"] in ("EC", "RSA")].count("Active")
+
+    sample = json.loads((release / "theft.json").read_text())
+    with restored_host(sample, upgraded, nginx_module, pebble, tmp_path / "web") as web:
+        stolen = web.served(STOLEN_SITE)
+        web("sync")
+        assert web.served(STOLEN_SITE).public_key() != stolen.public_key() and web.uses_kms(STOLEN_SITE)
+        # The recording machine's last report has the stolen key.
+        upgraded.run_kmsctl("server", "remove", "robbed", "--yes")
+        assert usable_keys() == 3
+        # This Pebble has not issued the recorded certificates, so their revocation fails.
+        command = (web.binaries.kmsctl, "renewer", "run", f"--state={web.folder}/renewer")
+        output = output_of(run(*command, env=renewer_environment(web), check=False))
+        assert usable_keys() == 1, output
