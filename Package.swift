@@ -45,7 +45,7 @@ let package = Package(
 
         // What the module, kmsd and kmsctl share.
         .source(
-            "KMSSupport", in: .shared, dependencies: ["CForkSupport", "CSystemSymbols", "CTaskScheduler"],
+            "KMSSupport", in: .shared, dependencies: ["CForkSupport", "CSystemSymbols", "CTaskScheduler", "KMSModel"],
             swiftSettings: Compile.swift),
         .source("KMSModel", in: .shared, swiftSettings: Compile.swift),
         .source("FortanixAPI", in: .shared, dependencies: ["KMSModel"], swiftSettings: Compile.swift),

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import KMSModel
 
 /// A log file that several processes append to and anybody may rotate.
 ///
@@ -85,19 +86,11 @@ package final class LogFile: Sendable {
 
     // MARK: - Time
 
-    /// Now, in UTC, as RFC 3339 has it. gmtime_r(3), unlike localtime_r(3), takes no lock that a fork could leave held.
+    /// Now, in UTC, as RFC 3339 has it. glibc's gmtime_r(3) takes a lock that a forked child can inherit closed.
     private static func time() -> String {
         var now = timespec()
         clock_gettime(CLOCK_REALTIME, &now)
-        var parts = tm()
-        gmtime_r(&now.tv_sec, &parts)
-        func digits(_ value: Int, _ count: Int) -> String {
-            let text = String(value)
-            return String(repeating: "0", count: max(0, count - text.utf8.count)) + text
-        }
-        let date =
-            "\(digits(Int(parts.tm_year) + 1900, 4))-\(digits(Int(parts.tm_mon) + 1, 2))-\(digits(Int(parts.tm_mday), 2))"
-        let clock = "\(digits(Int(parts.tm_hour), 2)):\(digits(Int(parts.tm_min), 2)):\(digits(Int(parts.tm_sec), 2))"
-        return "\(date)T\(clock).\(digits(now.tv_nsec / 1_000_000, 3))Z"
+        let milliseconds = String(1_000 + now.tv_nsec / 1_000_000).dropFirst()
+        return "\(Timestamp(seconds: Int64(now.tv_sec)).rfc3339.dropLast()).\(milliseconds)Z"
     }
 }
