@@ -87,10 +87,10 @@ struct LifeCycleTests {
             let new = try answer.json(Sobject.self)
             #expect(new.name == "k" && new.kid != old.kid && new.pubKey != old.pubKey)
             #expect(new.ellipticCurve == .nistP384 && new.keyOps == old.keyOps && new.description == "d")
-            #expect(new.customMetadata == ["pkcs11-id": "%01", "a": "b"] && new.links?.replaced == old.kid)
+            #expect(new.customMetadata == ["a": "b"] && new.links?.replaced == old.kid)
             let rotated = try await kms.post("keys/info", #"{"kid":"\#(old.kid ?? "")"}"#, app).json(Sobject.self)
             #expect(rotated.name?.hasPrefix("k (rotated at 20") == true && rotated.state == .active)
-            #expect(rotated.links?.replacement == new.kid && rotated.customMetadata == ["a": "b"])
+            #expect(rotated.links?.replacement == new.kid && rotated.customMetadata == ["pkcs11-id": "%01", "a": "b"])
             #expect(rotated.pubKey == old.pubKey)
             // More than once in a second, and with the old one put out of use.
             for _ in 0..<3 {

@@ -2,8 +2,8 @@
 
 /// A CKA_ID or CKA_LABEL that a rotation may have passed on, so that it must select only the current key.
 ///
-/// kmsd removes both from the replaced key. DSM's API only says that the new key gets the old key's metadata. A name that
-/// a user has given to a replaced key stays, because no current key has it.
+/// kmsd moves the label, and leaves the ID with the replaced key. DSM's API says that the new key gets the old key's
+/// metadata, so a rotation outside kmsctl leaves both on two keys. A name that no current key has stays.
 package struct InheritedName: Hashable {
     /// The field of `custom_metadata`.
     private let field: String

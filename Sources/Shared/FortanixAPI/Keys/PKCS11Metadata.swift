@@ -7,3 +7,11 @@ package enum PKCS11Metadata {
     /// The label of a pair's public key, where it differs from the private one's.
     package static var publicLabel: String { "pkcs11-public-label" }
 }
+
+extension Sobject {
+    /// The metadata for a successor with another key. An ID names one key for ever, because data and certificates are
+    /// bound to it.
+    package var metadataWithoutID: [String: String]? {
+        customMetadata?.filter { $0.key != PKCS11Metadata.id && $0.key != "pkcs11-public-id" }
+    }
+}

@@ -127,6 +127,9 @@ struct ObjectDraft: Sendable {
         try ObjectDates(request).apply(
             to: &object, wanted: request.state, parent: source.isCopy ? source.parent : nil)
         object.customMetadata = request.customMetadata ?? source.parent?.customMetadata
+        if case .rotated(let old, _) = source, request.customMetadata == nil, !object.hasKey(of: old) {
+            object.customMetadata = old.metadataWithoutID
+        }
         if material.type == .rsa, let bits = material.bits, let exponent = material.exponent {
             let wanted = source.parent == nil ? request.rsa : source.parent?.rsa
             object.rsa = KeyRules.rsaOptions(bits: bits, exponent: exponent, wanted: wanted)

@@ -166,7 +166,7 @@ struct LifeCycleController {
 
     // MARK: Rotation
 
-    /// The new object takes the old one's name and PKCS#11 id; the old one stays for what it has signed or encrypted.
+    /// The new object takes the old one's name and label. The old one keeps its PKCS#11 ID, for what it has signed or encrypted.
     private func rekey(_ request: RekeyRequest, _ context: KMSContext, _ principal: Principal) async throws -> Response
     {
         guard let name = request.object.name else { throw KMSError.badRequest("Field \"name\" is missing or blank") }
@@ -186,9 +186,8 @@ struct LifeCycleController {
             links.replacement = new.kid
             try inheritAllowedExport(from: kid, to: new, in: db)
             record.object.links = links
-            for key in [PKCS11Metadata.id, PKCS11Metadata.label] {
-                record.object.customMetadata?[key] = nil
-            }
+            for key in [PKCS11Metadata.label, PKCS11Metadata.publicLabel] { record.object.customMetadata?[key] = nil }
+            if new.hasKey(of: old) { record.object.customMetadata = record.object.metadataWithoutID }
             if request.deactivateRotatedKey == true, [.active, .preActive].contains(record.object.currentState) {
                 record.object.state = .deactivated
                 record.object.deactivationDate = min(record.object.deactivationDate ?? .now, .now)

@@ -29,7 +29,9 @@ extension RekeyRequest {
         if old.objType == .certificate, object.customMetadata == nil, let metadata = old.customMetadata {
             // The new leaf inherits only the intermediates that issued it.
             let chain = try? CertificateChain(value: object.value, metadata: metadata, in: context)
-            request.customMetadata = metadata.filter { !ChainMetadata.isField($0.key) }
+            let isForSameKey = chain?.publicKeyInfo == old.pubKey.map(Array.init)
+            let inherited = isForSameKey ? metadata : old.metadataWithoutID ?? [:]
+            request.customMetadata = inherited.filter { !ChainMetadata.isField($0.key) }
                 .merging(chain?.material().customMetadata ?? [:]) { _, new in new }
         }
         return request
@@ -37,6 +39,9 @@ extension RekeyRequest {
 }
 
 extension Sobject {
+    /// Whether both are for the same key pair, as a certificate and its renewal can be.
+    func hasKey(of other: Sobject) -> Bool { pubKey != nil && pubKey == other.pubKey }
+
     /// The name of a rotated object.
     ///
     /// - Parameter attempt: more than 1 when a key was rotated before within the same second.
