@@ -79,7 +79,7 @@ def test_the_samples_with_a_further_provider(root, site, authority, sample):
     """OpenSSL sorts providers by name when it loads it, and ours must stay behind `default`."""
     text = (root / "pkcs11-conf" / sample).read_text().replace("/usr/lib/kms-pkcs11/kms_openssl.so", str(site.library))
     path = site.directory / "sample.cnf"
-    path.write_text(f"{text}[provider_section]\nnull=default_section\n")
+    path.write_text(f"{text}[provider_sect]\nnull=default_sect\n")
     environment = site.engine | {"OPENSSL_CONF": str(path)}
     service = HAProxy(site.directory, environment, site.certificate(P256_KEY), site.hardware_reference(P256_KEY))
     service.start()

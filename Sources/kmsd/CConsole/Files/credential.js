@@ -13,8 +13,9 @@ import { user } from "./session.js";
 /** @typedef {{ app_id: string, name: string }} App */
 
 const openssl = `# /etc/kms-pkcs11/openssl.cnf
-openssl_conf=openssl_def
-[openssl_def]
+openssl_conf=openssl_init
+.include /etc/ssl/openssl.cnf
+[openssl_init]
 engines=engine_section
 [engine_section]
 pkcs11=pkcs11_section
