@@ -18,6 +18,12 @@
 /* The name may have moved to a new key since the last configuration was read, so older answers must not be used. */
 #define KMS_LOAD_LATEST 1UL
 
+/*
+ * In a search with CKA_LABEL, this attribute also finds the keys that had the label before a rotation. A search with
+ * CKA_LABEL and CKA_ID does that by itself. The value is ignored.
+ */
+#define CKA_KMS_ANY_VERSION (CKA_VENDOR_DEFINED | 0x6B6D7301UL)
+
 struct kms_key_load {
     /* CKA_LABEL and CKA_ID; either may be NULL. */
     const char *label;
@@ -76,6 +82,13 @@ struct kms_loading {
     CK_OBJECT_HANDLE (*get_placeholder)(CK_SLOT_ID slot, const struct kms_key_load *key);
     /* Whether another slot has this one as its fallback. A search of all slots must skip it, or it would undo refusals. */
     CK_BBOOL (*is_fallback)(CK_SLOT_ID slot);
+
+    /* Since version 1.3. */
+
+    /* Whether a search has shown that this key is disabled, inactive or not for signing. It needs no request. */
+    CK_BBOOL (*is_unusable)(CK_SLOT_ID slot, const CK_BYTE *public_key, CK_ULONG length);
+    /* Whether a slot takes credentials of this PIN's form. It needs no request. */
+    CK_BBOOL (*could_accept)(const char *pin);
 };
 
 #endif

@@ -63,6 +63,12 @@ struct kms_tasks {
      * for each slot from which keys were loaded. Without this call, a slot begins with that at its first signature.
      */
     void (*keep_ready)(void);
+
+    /*
+     * Version 1.4. Work calls this if its signature is for a TLS handshake. The peer verifies that, so by default the
+     * module then verifies only RSA.
+     */
+    void (*note_handshake)(void);
 };
 
 #endif

@@ -115,7 +115,7 @@ struct CredentialFileTests {
     @Test("A variable may name a file")
     func variable() throws {
         let variables = ["KEY": reference]
-        #expect(try CredentialSource.resolve("env:KEY") { variables[$0] }.text == "right")
-        #expect(throws: CredentialError.self) { try CredentialSource.resolve("env:A") { _ in "env:B" } }
+        #expect(try CredentialSource.resolve("env:KEY", for: []) { variables[$0] }.text == "right")
+        #expect(throws: CredentialError.self) { try CredentialSource.resolve("env:A", for: []) { _ in "env:B" } }
     }
 }

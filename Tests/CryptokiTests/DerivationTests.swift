@@ -202,7 +202,7 @@ struct DerivationTests {
     @Test("The ciphertext of given data as a key", arguments: [true, false])
     func encryptData(isRemote: Bool) throws {
         let rig = try Rig()
-        let base = try rig.aes(token: isRemote, [TestAttribute(CKA_DERIVE, true)])
+        let base = try rig.aes(token: isRemote, [TestAttribute(CKA_DERIVE, true), TestAttribute(CKA_ENCRYPT, true)])
         let data = CipherTests.data(32)
         let sealed = try rig.session.encrypt(TestMechanism(CKM_AES_ECB), base, data)
         let whole = try rig.derive(.encryptData(data), base, secret(CKK_AES, 32))

@@ -14,7 +14,7 @@ struct KeyRestrictionTests {
 
     /// With two hashes in OAEP, the module would have to export the key, and wrap it itself.
     @Test func aSensitiveKeyIsNotExportedForWrappingOrAsASalt() throws {
-        rig.backend.state.withLock { $0.keys = [Samples.key("rsa", .rsa, operations: [.wrapKey])] }
+        rig.backend.state.withLock { $0.keys = [Samples.key("rsa", .rsa, operations: [.wrapKey, .decrypt])] }
         let wrapping = try rig.only(CKO_PUBLIC_KEY)
         let base = try rig.aes(token: false, [TestAttribute(CKA_DERIVE, true)])
         for isSensitive in [true, false] {

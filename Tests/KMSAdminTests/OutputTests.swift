@@ -41,8 +41,8 @@ struct OutputTests {
         let folder = try ConfigurationFolder()
         #expect(try APIKey.file(folder.write(Self.secrets[2] + "\n")).text == Self.secrets[2])
         expect(refusal: "holds no API key") { try APIKey.file(folder.write("hunter2\n")) }
-        expect(refusal: "holds no API key") { try APIKey.variable("hunter2") }
-        expect(refusal: "holds no API key") { try APIKey.argument(Secret("hunter2")) }
+        expect(refusal: "holds no API key") { try APIKey.variable("hunter2", for: []) }
+        expect(refusal: "holds no API key") { try APIKey.argument(Secret("hunter2"), for: []) }
     }
 
     @Test(arguments: [#"{"user_password":"hunter2"}"#, #"{"obj_type":"EC","value":"hunter2"}"#, "hunter2"])

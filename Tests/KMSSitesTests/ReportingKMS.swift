@@ -95,6 +95,7 @@ final class ReportingKMS: KeyManager {
     func create(_: SobjectRequest, with: SobjectRequest) throws -> (key: Sobject, certificate: Sobject) {
         throw Unsupported()
     }
+    func add(_: KeyOperations, to: Sobject) throws -> Sobject { throw Unsupported() }
     func deletionNotice(of: KeyTarget) throws -> String? { throw Unsupported() }
     func servedObject(_: String) throws -> Sobject { throw Unsupported() }
     func certificateObjects(_: String) throws -> [Sobject] { throw Unsupported() }

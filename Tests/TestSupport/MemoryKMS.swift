@@ -286,6 +286,7 @@ package final class MemoryKMS: KeyManager {
     package func create(_: SobjectRequest, with: SobjectRequest) throws -> (key: Sobject, certificate: Sobject) {
         throw Unsupported()
     }
+    package func add(_: KeyOperations, to: Sobject) throws -> Sobject { throw Unsupported() }
     package func deletionNotice(of key: KeyTarget) throws -> String? { throw Unsupported() }
     package func servedObject(_ name: String) throws -> Sobject { throw Unsupported() }
     package func certificateObjects(_ name: String) throws -> [Sobject] { throw Unsupported() }

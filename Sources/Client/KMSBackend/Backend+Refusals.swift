@@ -11,6 +11,8 @@ extension Backend {
 
     package var takesUserNames: Bool { false }
 
+    package func checkForm(of credential: Secret) throws(BackendError) {}
+
     package var loginReport: LoginReport? { nil }
 
     package func reloadCredentialFiles() {}
@@ -47,6 +49,8 @@ extension Backend {
     package func describe(_ key: KeyID, deadline: Deadline) throws(BackendError) -> KeyDescription {
         throw refusal("describe a single key")
     }
+
+    package func outcome(of specification: KeySpecification) throws(BackendError) -> KeyDescription? { nil }
 
     package func generate(
         _ specification: KeySpecification, deadline: Deadline

@@ -20,6 +20,9 @@ package protocol Backend: AnyObject, Sendable {
     /// A credential is `name:secret`, so that users may give the two apart.
     var takesUserNames: Bool { get }
 
+    /// Fails if the KMS cannot accept a credential of this form. It sends no request, and `authenticate` includes it.
+    func checkForm(of credential: Secret) throws(BackendError)
+
     /// Verifies `credential` at the KMS and keeps it for the calls that follow. An empty one: the certificate that the
     /// transport shows is the credential.
     func authenticate(_ credential: Secret, deadline: Deadline) throws(BackendError)
@@ -80,6 +83,10 @@ package protocol Backend: AnyObject, Sendable {
 
     /// The key as it is now.
     func describe(_ key: KeyID, deadline: Deadline) throws(BackendError) -> KeyDescription
+
+    /// The operations, protections and own attributes that a new key would have; nil if it would be as specified.
+    /// `isChangeable` says whether other processes will see the specification's attributes. It sends no request.
+    func outcome(of specification: KeySpecification) throws(BackendError) -> KeyDescription?
 
     func generate(_ specification: KeySpecification, deadline: Deadline) throws(BackendError) -> KeyDescription
 

@@ -61,6 +61,8 @@ package struct Capabilities: OptionSet, Sendable {
     package static var fixedAlgorithms: Capabilities { Capabilities(bit: 42) }
     /// Each CKA_ID names one key version forever, and the KMS finds it without a listing.
     package static var versionIDs: Capabilities { Capabilities(bit: 43) }
+    /// A key that takes a deleted key's name also gets its ID.
+    package static var reusedKeyIDs: Capabilities { Capabilities(bit: 44) }
 
     // Keys by keys
     package static var wrap: Capabilities { Capabilities(bit: 48) }

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+package import KMSModel
 package import KMSSupport
 
 /// The key operations of `kmsctl` that PKCS#11 has no function for.
@@ -40,6 +41,9 @@ package protocol KeyAdministration: Sendable {
     /// Generates a version that takes over the key's name. Older versions stay usable.
     func rotate(wholeKey: String, deadline: Deadline) throws(BackendError) -> KeyDescription
 
+    /// Lets a key version do more than before.
+    func add(_ operations: KeyOperations, to version: KeyID, deadline: Deadline) throws(BackendError)
+
     /// The keys of a listing that approach a size limit of the KMS. It sends no request.
     func sizeWarnings(for objects: [KeyDescription]) -> [KeySizeWarning]
 
@@ -66,6 +70,12 @@ package struct KeySizeWarning: Sendable {
 
 extension KeyAdministration {
     package func sizeWarnings(for objects: [KeyDescription]) -> [KeySizeWarning] { [] }
+
+    package func add(_ operations: KeyOperations, to version: KeyID, deadline: Deadline) throws(BackendError) {
+        throw BackendError(
+            .unsupported, "this KMS fixes a key's operations when it creates the key",
+            remedy: "Generate another key with --operations.")
+    }
 
     package func testImport(_ specification: KeySpecification, deadline: Deadline) throws(BackendError) {
         try prepareImport(specification, deadline: deadline)

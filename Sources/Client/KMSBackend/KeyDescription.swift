@@ -12,6 +12,8 @@ package struct KeyDescription: Sendable, Hashable {
     package var bits: Int?
     package var curve: EllipticCurve?
     package var binding: AlgorithmBinding?
+    /// The only paddings with which the KMS lets this key decrypt; nil: all that it has.
+    package var decryptionPaddings: [PaddingRule]?
     package var operations: KeyOperations
     /// false: somebody has switched it off, and it does nothing.
     package var isEnabled: Bool
@@ -21,6 +23,8 @@ package struct KeyDescription: Sendable, Hashable {
     package var isNeverExportable: Bool
     /// The credential may change and delete it.
     package var isManageable: Bool
+    /// The KMS refuses to delete it until an administrator allows that.
+    package var isProtected: Bool = false
     /// `attributes` can be kept with it.
     package var isChangeable: Bool
     /// Made inside the KMS.
@@ -69,4 +73,15 @@ package struct KeyDescription: Sendable, Hashable {
 
     /// CKA_LABEL.
     package var label: [UInt8] { attributes["label"] ?? Array(name.utf8) }
+}
+
+/// A padding that a key's policy allows.
+package enum PaddingRule: Sendable, Hashable {
+    case only(RSAPadding)
+    case oaepWithAnyHash
+
+    package func allows(_ padding: RSAPadding) -> Bool {
+        if case .oaep = padding, self == .oaepWithAnyHash { return true }
+        return self == .only(padding)
+    }
 }

@@ -18,6 +18,8 @@ package struct KeySpecification: Sendable {
     package var isTransient: Bool
     /// A program imports a public key without its private key.
     package var isPublicOnly: Bool = false
+    /// Whether the key starts without the KMS's protection against deletion, if the KMS has one.
+    package var isDestroyable: Bool = false
     /// As `KeyDescription.attributes`.
     package var attributes: [String: [UInt8]]
 
@@ -33,8 +35,26 @@ package struct KeySpecification: Sendable {
         "Set object_dir in the module's configuration to keep IDs, labels and certificates in a directory."
     }
 
+    /// For `Backend.outcome`.
+    package func outcome(with operations: KeyOperations, storesAttributes: Bool) -> KeyDescription {
+        var key = KeyDescription(id: KeyID(""), name: name ?? "", type: type, operations: operations)
+        key.isChangeable = storesAttributes
+        return key
+    }
+
+    /// Whether a key's next version inherits this attribute. The others describe one key pair.
+    package static func isInherited(_ attribute: String) -> Bool {
+        !["id", "subject", "date", "local", "always-sensitive", "hidden", "implied"].contains(
+            where: attribute.hasSuffix)
+    }
+
+    /// Whether a value says nothing. An empty list of mechanisms allows none.
+    package static func isBlank(_ attribute: String, _ value: [UInt8]) -> Bool {
+        value.isEmpty && !attribute.hasSuffix("allowed-mechanisms")
+    }
+
     /// Whether programs find or understand a key by this attribute.
-    package static func isMeaningful(_ attribute: String) -> Bool {
+    private static func isMeaningful(_ attribute: String) -> Bool {
         [
             "label", "id", "subject", "start-date", "end-date", "key-type", "key-gen-mechanism", "allowed-mechanisms",
             "always-authenticate",
@@ -47,7 +67,8 @@ package struct KeySpecification: Sendable {
         let kept = ["label": label, "id": id]
         let lost = attributes.first { attribute, value in
             let attribute = attribute.hasPrefix("public-") ? String(attribute.dropFirst(7)) : attribute
-            return Self.isMeaningful(attribute) && !value.isEmpty && kept[attribute].map { Array($0.utf8) } != value
+            return Self.isMeaningful(attribute) && !Self.isBlank(attribute, value)
+                && kept[attribute].map { Array($0.utf8) } != value
         }
         guard let lost else { return }
         throw BackendError(

@@ -11,8 +11,7 @@ protocol BackendKind {
     /// Keys of the configuration file that only this kind has; they fill a `BackendSettings` of its own.
     static var settings: [ConfigurationKey<Configuration.Slot>] { get }
 
-    /// Variables that override the file for the default slot, or stand in where it is silent. Of several for one key the
-    /// first that is set holds.
+    /// The vendor's variables. Of several for one key, the first that is set holds.
     static var variables: [BackendVariable] { get }
 
     /// Checks what only several settings together can say, and sets what follows from others.
@@ -81,18 +80,32 @@ extension BackendKind {
 
 /// A variable with the value of a key.
 struct BackendVariable: Sendable {
+    enum Effect {
+        /// It takes precedence over the file, in the first slot.
+        case override
+        /// It supplies what the file omits, in the first slot.
+        case defaultOfFirstSlot
+        /// It supplies what the file omits, in every slot.
+        case defaultOfEachSlot
+    }
+
     let key: String
     let name: String
-    /// It says for every slot what the file does not, and overrides nothing.
-    let isFallback: Bool
+    let effect: Effect
     /// It holds only where this other key has this text, or is left out.
     let condition: (key: String, text: String)?
+    /// The variable with the only endpoint that may receive this credential, if that variable is set.
+    let recipient: String?
 
-    init(_ key: String, _ name: String, isFallback: Bool = false, with condition: (key: String, text: String)? = nil) {
+    init(
+        _ key: String, _ name: String, _ effect: Effect = .defaultOfEachSlot,
+        with condition: (key: String, text: String)? = nil, recipient: String? = nil
+    ) {
         self.condition = condition
         self.key = key
         self.name = name
-        self.isFallback = isFallback
+        self.effect = effect
+        self.recipient = recipient
     }
 }
 
@@ -126,7 +139,11 @@ extension BackendSettings {
 
 extension Configuration.Slot {
     package var missingCredential: (cause: String, remedy: String)? {
-        credentialFailure.map { ($0, "Correct it, or log in with a PIN.") } ?? own?.missingCredential
+        if let credentialFailure { return (credentialFailure, "Correct it, or log in with a PIN.") }
+        if let withheldCredential, credential == nil {
+            return (withheldCredential, "Write a credential beside the slot's endpoint, or log in with a PIN.")
+        }
+        return own?.missingCredential
     }
 
     package var tokenFile: String? { own?.tokenFile }

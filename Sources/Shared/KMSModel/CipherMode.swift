@@ -23,7 +23,7 @@ package enum CipherMode: String, CaseIterable, Sendable {
 }
 
 /// The padding of an RSA encryption.
-package enum RSAPadding: Sendable, Equatable {
+package enum RSAPadding: Sendable, Hashable {
     case pkcs1V15
     /// `hash` is the label's; `mgf` is MGF1's.
     case oaep(hash: HashAlgorithm, mgf: HashAlgorithm)

@@ -38,7 +38,7 @@ struct task {
     uint64_t alarm_time;
     void (*alarm_handler)(void *);
     void *alarm_argument;
-    bool is_parked, is_interrupted;
+    bool is_parked, is_interrupted, is_handshake;
     atomic_bool is_cancelled;
 };
 
@@ -91,6 +91,12 @@ bool task_has_been_cancelled(void *handle) {
 }
 
 bool task_is_cancelled(void) { return task_has_been_cancelled(current); }
+
+void task_note_handshake(void) {
+    if (current != NULL) current->is_handshake = true;
+}
+
+bool task_is_handshake(void) { return current != NULL && current->is_handshake; }
 
 void *task_self(void) { return current; }
 
@@ -228,6 +234,7 @@ static struct task *assign(const struct order *order) {
     struct task *task = tasks[under_way];
     atomic_store(&task->is_cancelled, false);
     task->is_interrupted = false;
+    task->is_handshake = false;
     task->alarm_handler = NULL;
     task->order = *order;
     task->state = (struct thread_state){0};

@@ -7,6 +7,7 @@ package struct ChildEnvironment: Sendable {
     private let isInherited: @Sendable (String) -> Bool
     /// The variables to select from; nil for those of this process.
     private var source: [String: String]?
+    private var added: [String: String] = [:]
 
     private init(isInherited: @escaping @Sendable (String) -> Bool) { self.isInherited = isInherited }
 
@@ -20,6 +21,13 @@ package struct ChildEnvironment: Sendable {
 
     /// For a program that may load the module. With `env:NAME`, any variable can be its credential.
     package static var module: ChildEnvironment { ChildEnvironment { !isAdministrators($0) } }
+
+    /// For `nginx -t`, to learn whether NGINX would start. Our NGINX module then lets no single key fail the test.
+    package static var nginxTest: ChildEnvironment {
+        var environment = module
+        environment.added["KMS_NGINX_START_TEST"] = "1"
+        return environment
+    }
 
     /// - Parameters:
     ///   - provider: the service that answers the challenge. Each has its own variables, so unknown ones are inherited.
@@ -43,7 +51,7 @@ package struct ChildEnvironment: Sendable {
     }
 
     package var variables: [String: String] {
-        (source ?? ProcessInfo.processInfo.environment).filter { isInherited($0.key) }
+        (source ?? ProcessInfo.processInfo.environment).filter { isInherited($0.key) }.merging(added) { $1 }
     }
 
     /// Each entry has the form `NAME=value`.

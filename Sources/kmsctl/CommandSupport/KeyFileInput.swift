@@ -21,7 +21,7 @@ package enum KeyFileInput {
     /// Certificates to trust, as PEM.
     package static func authorities(_ path: String) throws -> [UInt8] {
         try open(path, what: "the CA file", limit: 16 << 20, remedy: "Specify a CA certificate file.") {
-            try KeyFile.withCertificates($0, in: $1).certificateText()
+            try KeyFile.withCertificates($0, in: $1).trustStoreText()
         }
     }
 
@@ -54,13 +54,14 @@ package enum KeyFileInput {
                     remedy: "Write one of them to a file.")
             }
             passphrases = try SecretInput.readings(passphraseFile, what: "the passphrase") + passphrases
-        } else {
-            try? file.unlock(passphrases, in: context)
-            if file.isLocked { passphrases = [try askPassphrase(of: path)] }
         }
-        do throws(KeyFileError) {
+        do {
+            if passphraseFile == nil {
+                try file.tryUnlocking(passphrases, in: context)
+                if file.isLocked { passphrases = [try askPassphrase(of: path)] }
+            }
             try file.unlock(passphrases, in: context)
-        } catch {
+        } catch let error as KeyFileError {
             throw failure(error, path)
         }
         if file.hadWeakEncryption {

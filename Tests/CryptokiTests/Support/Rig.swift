@@ -17,7 +17,7 @@ struct Rig {
 
     init(
         _ capabilities: Capabilities = .ofFake, cacheSeconds: Int = 60, isLoggedIn: Bool = true,
-        hasLocalSessionKeys: Bool = false, verifiedSignatures: VerifiedSignatures = .rsa,
+        hasLocalSessionKeys: Bool = false, verifiedSignatures: VerifiedSignatures = .auto,
         deadlineMilliseconds: Int = 600_000, keys: [String] = []
     ) throws {
         let context = try TestContext.get()
@@ -51,7 +51,7 @@ struct Rig {
 
     static func token(
         _ backend: FakeBackend, _ clock: ManualClock, cacheSeconds: Int = 60, hasLocalSessionKeys: Bool = false,
-        verifiedSignatures: VerifiedSignatures = .rsa, deadlineMilliseconds: Int = 600_000, keys: [String] = [],
+        verifiedSignatures: VerifiedSignatures = .auto, deadlineMilliseconds: Int = 600_000, keys: [String] = [],
         _ context: LibraryContext
     ) -> Token {
         var settings = Configuration.Slot()

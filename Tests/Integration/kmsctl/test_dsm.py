@@ -59,6 +59,8 @@ site list --group shop --state none
 status --quiet --state none
 key disable a --yes --all-versions
 key enable a --all-versions
+key update a --manageable --add-operations VERIFY
+key update pss --add-operations DECRYPT
 key rotate a --yes
 key revoke d --compromised --yes --all-versions
 key list --group shop --all

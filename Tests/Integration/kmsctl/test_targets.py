@@ -69,6 +69,7 @@ COMMANDS = {
     "key disable": "k",
     "key enable": "k",
     "key rotate": "k",
+    "key update": "k --manageable",
     "key revoke": "k --yes",
     "key copy": "k --to B",
     "cert request": "k --domain a.example",
@@ -145,7 +146,7 @@ def new_credential(backend: str) -> Credential:
     secret = uuid.uuid4().hex
     if backend == "aws":
         return Credential(f"AKIA{secret[:16].upper()}:{secret}", f"AKIA{secret[:16].upper()}")
-    text = base64.b64encode(f"{uuid.uuid4()}:{secret}".encode()).decode()
+    text = base64.b64encode(f"{uuid.uuid4()}:{secret}".encode()).decode() if backend == "fortanix" else secret
     return Credential(text, text)
 
 

@@ -168,6 +168,30 @@ class Inside:
         private = both | {ck.CKA_SIGN: True, ck.CKA_DECAPSULATE: False}
         return self.session.generate_pair(ck.Mechanism(ck.CKM_EC_KEY_PAIR_GEN), public, private)
 
+    def create_key(self, mechanism: str, templates: list[dict]):
+        """One template gives a secret key, and two a pair. Attributes have their names, and bytes are hexadecimal."""
+        filled = [
+            {ck.CONSTANTS[name]: bytes.fromhex(value) if isinstance(value, str) else value for name, value in one.items()}
+            for one in templates
+        ]
+        generate = self.session.generate if len(filled) == 1 else self.session.generate_pair
+        return generate(ck.Mechanism(ck.CONSTANTS[mechanism]), *filled)
+
+    def read(self, key: int, names: list[str]):
+        return {name: self.session.get(key, ck.CONSTANTS[name]).hex() for name in names}
+
+    def cipher(self, verb: str, key: int, mechanism: str, data: str, oaep: list | None = None, iv: str = ""):
+        """`verb` is encrypt or decrypt. `oaep` has the names of hash and MGF, and the label."""
+        parameter = bytes.fromhex(iv) or None
+        if oaep:
+            label = {"source": ck.CKZ_DATA_SPECIFIED, "pSourceData": oaep[2].encode() or None}
+            hashes = {"hashAlg": ck.CONSTANTS[oaep[0]], "mgf": ck.CONSTANTS[oaep[1]]}
+            parameter = ck.pointed(ck.CK_RSA_PKCS_OAEP_PARAMS, **hashes, **label, ulSourceDataLen=len(oaep[2]))
+        elif mechanism == "CKM_AES_GCM":
+            parameter = ck.pointed(ck.CK_GCM_PARAMS, pIv=parameter[:12], ulIvLen=12, ulIvBits=96, ulTagBits=128)
+        chosen = ck.Mechanism(ck.CONSTANTS[mechanism], parameter)
+        return getattr(self.session, verb)(chosen, key, bytes.fromhex(data)).hex()
+
     def begin(self, verb: str, mechanism: int, key: int):
         ck.check(getattr(self.session, f"C_{verb}Init")(ck.Mechanism(mechanism), key), verb)
 

@@ -14,11 +14,11 @@ struct ConfigurationSlotTests {
     /// Each row has a setting, its default in the manual, and another value.
     @Test func eachSettingHasItsDefaultAndTakesEffect() throws {
         let rows: [(String, String, String, (Configuration.Slot) -> Any)] = [
-            ("verify_signatures = 'on'", "rsa", "on", { $0.verifiedSignatures }),
+            ("verify_signatures = 'on'", "auto", "on", { $0.verifiedSignatures }),
             ("min_tls_version = '1.3'", "tls12", "tls13", { $0.tls.minimumVersion }),
             ("ca_certs_system = true", "false", "true", { $0.tls.addsSystemAuthorities }),
             ("session_keys = 'local'", "false", "true", { $0.hasLocalSessionKeys }),
-            ("endpoint_choice = 'first_healthy'", "lastGood", "firstHealthy", { $0.endpointChoice }),
+            ("endpoint_choice = 'last_good'", "firstHealthy", "lastGood", { $0.endpointChoice }),
             ("failover_timeout_millis = 70", "2000", "70", { $0.failoverMilliseconds }),
             ("retry_timeout_millis = 70", "10000", "70", { $0.deadlineMilliseconds }),
             ("cache_ttl = 7", "60", "7", { $0.cacheSeconds }),

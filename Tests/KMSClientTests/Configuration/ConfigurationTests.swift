@@ -221,11 +221,6 @@ private let privateKey = TestIdentity.privateKey
     @Test func aPINThatMayMisleadIsExplained() throws {
         let lengths = (1...200).filter { PINMistakes.truncation(of: Secret(String(repeating: "x", count: $0))) != nil }
         #expect(lengths == [32, 127])
-        let folder = try ConfigurationFolder()
-        let pin = Secret("file:" + (try folder.write("api_endpoint = 'https://a.test'\napi_key = 'canary'")))
-        #expect(PINMistakes.otherEndpoint(inFileOf: pin, than: ["https://a.test"]) { _ in nil } == nil)
-        let warning = PINMistakes.otherEndpoint(inFileOf: pin, than: ["https://b.test"]) { _ in nil }
-        expectText(warning, has: "https://b.test gets that API key")
     }
 
     @Test func notUTF8IsRefused() throws {
@@ -397,7 +392,7 @@ private let privateKey = TestIdentity.privateKey
     private let canary = "ZmFrZTpjYW5hcnktc2VjcmV0LTQyCg=="
 
     private func resolve(_ text: String, _ variables: [String: String] = [:]) throws -> Secret {
-        try CredentialSource.resolve(text) { variables[$0] }
+        try CredentialSource.resolve(text, for: []) { variables[$0] }
     }
 
     @Test func theThreeForms() throws {

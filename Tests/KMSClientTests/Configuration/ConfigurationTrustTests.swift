@@ -173,7 +173,7 @@ import Testing
             api_key = "canary"
             [[slot]]
             label = "one"
-            endpoints = ["a.example.com"]
+            endpoints = ["a.example.com", "b.example.com"]
             [[slot]]
             label = "two"
             cache_ttl = 3

@@ -74,7 +74,7 @@ struct OpenBaoConfigurationTests {
     func aPasswordMayLookLikeTOML(content: String, expected: String) throws {
         let folder = try ConfigurationFolder()
         let path = try folder.write(content, to: "credential")
-        let found = try? CredentialSource.resolve("file:" + path) { _ in nil }
+        let found = try? CredentialSource.resolve("file:" + path, for: []) { _ in nil }
         #expect((found?.text ?? "") == expected)
         withExtendedLifetime(folder) {}
     }

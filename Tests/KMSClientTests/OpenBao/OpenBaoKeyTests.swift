@@ -208,13 +208,9 @@ struct OpenBaoKeyTests {
         kms.expect("", fails: .unsupported, "one version") {
             try backend.admin.wholeKey(named: "web/1", deadline: soon) as Any
         }
-        try kms.expect(
-            """
-            GET $web -> $key
-            POST $web/config {"deletion_allowed":true} -> 204
-            DELETE $web -> 204
-            """
-        ) { try backend.delete(KeyID("web/1"), deadline: soon) }
+        kms.expect("GET $web -> $key", fails: .forbidden, "lacks deletion_allowed") {
+            try backend.delete(KeyID("web/1"), deadline: soon)
+        }
     }
 
     @Test func aChainIsStoredWithItsVersionAndItsNotesStayHidden() throws {

@@ -320,7 +320,7 @@ struct AdoptionReportTests {
                 """)
     }
 
-    @Test func rsaKeyExchangeAndNoResumption() throws {
+    @Test func noResumption() throws {
         try admin.addSite("a", key: PrivateKey.generateRSA(bits: 1_024, exponent: 65_537, in: TestContext.get()))
         try admin.addLine("ssl_session_tickets off;")
         try expect(
@@ -334,8 +334,6 @@ struct AdoptionReportTests {
 
                 The KMS is https://kms.test.
                 This server is "web1". Full handshakes will need the KMS.
-                RSA key exchange fails with a key in the KMS, even for a client that also offers ECDHE. Add :!kRSA to \
-                the ssl_ciphers of a.test.
                 """)
     }
 }

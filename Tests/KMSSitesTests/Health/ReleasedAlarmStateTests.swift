@@ -21,12 +21,23 @@ struct ReleasedAlarmStateTests {
     }
 
     /// In the first check, NGINX is stopped and a renewal has failed. In the second check, NGINX runs again.
-    @Test(arguments: ["format-6-f4f639f6", "format-6-b82171b2"])
-    func theStoredStateDecidesTheNextVerdict(release: String) throws {
+    private func checks(of release: String) throws -> [Check] {
         let file = URL(
             filePath: "../../Integration/delivery/released/\(release)/failure.json",
             relativeTo: URL(filePath: #filePath))
-        let checks = try JSONDecoder().decode(Sample.self, from: Data(contentsOf: file)).checks
+        return try JSONDecoder().decode(Sample.self, from: Data(contentsOf: file)).checks
+    }
+
+    @Test func anAnnouncedOutageIsNotAnnouncedAgain() throws {
+        let both = try #require(try checks(of: "format-6-b82171b2").first)
+        let time = try #require(both.state.firstMatch(of: /"announcedAt":(\d+)/).flatMap { Int64($0.1) })
+        var history = try JSONDecoder().decode(AlarmHistory.self, from: Data(both.state.utf8))
+        #expect(history.rule.announce(both.failures, at: time + 15 * 60) == .stillFailing)
+        #expect(history.rule.announce(both.failures, at: time + 24 * 60 * 60) == .failure)
+    }
+
+    @Test func theStoredStateDecidesTheNextVerdict() throws {
+        let checks = try checks(of: "format-6-f4f639f6")
         let both = try #require(checks.first)
         let renewal = try #require(checks.last)
 

@@ -9,6 +9,9 @@ package protocol Dialect: Sendable {
     /// Whether the KMS may lock a credential after many failed logins.
     var locksOut: Bool { get }
 
+    /// As `Backend.checkForm`.
+    func checkForm(of credential: Secret) throws(BackendError)
+
     /// Begins a session.
     func logIn(
         _ credential: Secret, on session: KMSSession, deadline: Deadline
@@ -43,6 +46,7 @@ extension Dialect {
 
     package var locksOut: Bool { true }
 
+    package func checkForm(of credential: Secret) throws(BackendError) {}
     package func remedy(for response: HTTPResponse) -> String? { nil }
     package func cause(of response: HTTPResponse, _ message: String) -> BackendError.Cause? { nil }
 }

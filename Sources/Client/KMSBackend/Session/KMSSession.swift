@@ -59,6 +59,7 @@ package final class KMSSession: Sendable {
 
     /// Logs in and keeps `credential` for renewals; without success the session stays what it was.
     package func authenticate(_ credential: Secret, deadline: Deadline) throws(BackendError) {
+        try dialect.checkForm(of: credential)
         let token = try logInAtAnyNode(credential, deadline: deadline)
         endNodeSessions(deadline: deadline)
         let former = state.withLock { state in

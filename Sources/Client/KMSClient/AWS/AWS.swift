@@ -29,14 +29,14 @@ enum AWS: BackendKind {
     /// As AWS's own tools have them: what the configuration says holds, and a variable stands in where it says nothing.
     static var variables: [BackendVariable] {
         [
-            BackendVariable("region", "AWS_REGION", isFallback: true),
-            BackendVariable("region", "AWS_DEFAULT_REGION", isFallback: true),
-            BackendVariable("profile", "AWS_PROFILE", isFallback: true),
-            BackendVariable("profile", "AWS_DEFAULT_PROFILE", isFallback: true),
-            BackendVariable("api_endpoint", "AWS_ENDPOINT_URL_KMS", isFallback: true),
-            BackendVariable("api_endpoint", "AWS_ENDPOINT_URL", isFallback: true),
-            BackendVariable("sts_endpoint", "AWS_ENDPOINT_URL_STS", isFallback: true),
-            BackendVariable("sts_endpoint", "AWS_ENDPOINT_URL", isFallback: true),
+            BackendVariable("region", "AWS_REGION"),
+            BackendVariable("region", "AWS_DEFAULT_REGION"),
+            BackendVariable("profile", "AWS_PROFILE"),
+            BackendVariable("profile", "AWS_DEFAULT_PROFILE"),
+            BackendVariable("api_endpoint", "AWS_ENDPOINT_URL_KMS"),
+            BackendVariable("api_endpoint", "AWS_ENDPOINT_URL"),
+            BackendVariable("sts_endpoint", "AWS_ENDPOINT_URL_STS"),
+            BackendVariable("sts_endpoint", "AWS_ENDPOINT_URL"),
         ]
     }
 

@@ -21,6 +21,8 @@ package final class AWSKMS: Backend {
     let deletionDays: Int
     /// The setting `read_tags`; nil if it is not set.
     let readsTags: Bool?
+    /// Whether a new process will read the tags of a new key.
+    let showsTags: Bool
     /// The setting `key_group`.
     let keyGroup: String?
     /// The `KeyId` that the login describes.
@@ -31,6 +33,7 @@ package final class AWSKMS: Backend {
         let first = keys.first.flatMap { try? AWSKeyQuery(entry: $0, region: settings.region) }
         loginKey = first?.keyIDs.first ?? "alias/kms-pkcs11-login-check"
         readsTags = settings.readsTags
+        showsTags = settings.readsTags ?? keys.isEmpty
         keyGroup = settings.keyGroup
         self.transport = transport
         region = settings.region
@@ -60,6 +63,8 @@ package final class AWSKMS: Backend {
         }
         credentials.set(new)
     }
+
+    package func checkForm(of credential: Secret) throws(BackendError) { _ = try AWSAccessKey(credential) }
 
     package func reloadCredentialFiles() { credentials.reloadFiles() }
 

@@ -17,6 +17,21 @@ extension AWSKMS {
         return try create(specification, origin: "AWS_KMS", doing: doing, deadline: deadline) { _, _ in }
     }
 
+    package func outcome(of specification: KeySpecification) throws(BackendError) -> KeyDescription? {
+        guard let spec = AWSKeySpec.of(specification) else { return nil }
+        do {
+            if !showsTags {
+                try specification.requireNoAttributes(
+                    butLabel: specification.name ?? "", id: "its hash", doing: "create a key")
+            }
+        } catch var failure {
+            failure.remedy = "Set read_tags = true."
+            throw failure
+        }
+        let operations = AWSKMS.operations(AWSKMS.usage(specification.operations, spec))
+        return specification.outcome(with: operations, storesAttributes: showsTags)
+    }
+
     /// - Parameter fill: gives a key its material, where AWS does not make it.
     func create(
         _ specification: KeySpecification, origin: String, doing: String, deadline: Deadline,
@@ -186,6 +201,11 @@ extension AWSKMS {
         let name = AWSKeyName(key)
         if let alias = alias(of: key), try !isMain(alias, of: key, deadline: deadline) {
             return try removeAlias(alias, of: name.reference, doing: "delete \(key)", deadline: deadline)
+        }
+        // A slot that ignores the tags must still obey this one.
+        guard try tags(of: name.reference, deadline: deadline)["destroyable"] != Array("false".utf8) else {
+            throw BackendError(
+                .forbidden, "delete \(key): the key was created as not destroyable", remedy: "Use `kmsctl key delete`.")
         }
         try delete(wholeKey: name.reference, deadline: deadline)
     }

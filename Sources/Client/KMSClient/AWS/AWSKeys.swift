@@ -143,7 +143,7 @@ extension AWSKMS {
     }
 
     /// `KeyUsage` is one for each key.
-    private static func operations(_ usage: String?) -> KeyOperations {
+    static func operations(_ usage: String?) -> KeyOperations {
         switch usage {
         case "SIGN_VERIFY": [.sign, .verify]
         case "ENCRYPT_DECRYPT": [.encrypt, .decrypt]

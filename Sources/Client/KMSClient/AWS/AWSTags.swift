@@ -58,16 +58,19 @@ enum AWSTags {
 extension AWSKMS {
     /// What is kept beside a key. A credential that may not see it goes without.
     func attributes(of id: String, deadline: Deadline) throws(BackendError) -> [String: [UInt8]] {
-        if let written = recent[id]?.attributes { return written }
         do throws(BackendError) {
-            let call = AWSCall("ListResourceTags", doing: "read the tags of \(id)", key: id)
-            let answer = try self.call(call, as: AWSTagList.self, deadline: deadline) { _ in }
-            return AWSTags.decode(answer.tags)
+            return try tags(of: id, deadline: deadline)
         } catch {
             guard error.kind == .forbidden else { throw error }
             Log.info("the tags of \(id) are not used: \(error.message)")
             return [:]
         }
+    }
+
+    func tags(of id: String, deadline: Deadline) throws(BackendError) -> [String: [UInt8]] {
+        if let written = recent[id]?.attributes { return written }
+        let call = AWSCall("ListResourceTags", doing: "read the tags of \(id)", key: id)
+        return AWSTags.decode(try self.call(call, as: AWSTagList.self, deadline: deadline) { _ in }.tags)
     }
 
     /// Writes what differs from `before`. Tags that were not read stay as they are.

@@ -33,9 +33,9 @@ enum Azure: BackendKind {
             "tenant_id", "client_id", "client_secret", "client_certificate_password", "federated_token_file",
             "authority_host",
         ]
-        return alike.map { BackendVariable($0, "AZURE_" + $0.uppercased(), isFallback: true) } + [
-            BackendVariable("client_certificate", "AZURE_CLIENT_CERTIFICATE_PATH", isFallback: true),
-            BackendVariable("api_endpoint", "AZURE_KEYVAULT_URL", isFallback: true),
+        return alike.map { BackendVariable($0, "AZURE_" + $0.uppercased()) } + [
+            BackendVariable("client_certificate", "AZURE_CLIENT_CERTIFICATE_PATH"),
+            BackendVariable("api_endpoint", "AZURE_KEYVAULT_URL"),
         ]
     }
 
@@ -44,7 +44,7 @@ enum Azure: BackendKind {
     ) throws(ConfigurationError) {
         var settings = slot[AzureSettings.self]
         let urls = slot.endpoints.compactMap { try? EndpointURL($0) }
-        if urls.contains(where: { !$0.path.isEmpty }), let entry = entries["api_endpoint"] ?? entries["endpoints"] {
+        if urls.contains(where: { !$0.path.isEmpty }), let entry = entries.endpoint {
             throw entry.error("it must be the vault's URL without a path, such as https://NAME.vault.azure.net")
         }
         settings.servers = urls.map { "\((slot.tls.serverName ?? $0.host).lowercased()):\($0.port)" }
@@ -52,6 +52,13 @@ enum Azure: BackendKind {
         let isManagedHSM = domain.hasPrefix("managedhsm.")
         settings.createsHSMKeys = entries["hsm_keys"]?.flag ?? isManagedHSM
         if isManagedHSM || domain.hasPrefix("vault.") { settings.resource = "https://\(domain)" }
+        var entries = entries
+        // A file with the vault and the credential also decides, by the vault's name, where that credential logs in.
+        if entries["authority_host"]?.origin == "AZURE_AUTHORITY_HOST", entries.endpoint?.isVariable == false,
+            entries.credentials.contains(where: { !$0.isVariable })
+        {
+            entries["authority_host"] = nil
+        }
         if scope.hasCredentials, slot.apiKey == nil {
             settings.source = try AzureCredentials(
                 resource: settings.resource, slot: slot, entries: entries, scope: scope

@@ -111,14 +111,15 @@ struct AzureCredentials {
     private static func certificate(
         _ content: Secret, _ passwords: [Secret], _ context: LibraryContext
     ) throws(CredentialError) -> Proof {
+        let passphrases = passwords.map(Optional.some) + KeyFile.noPassphrase
         var file: KeyFile
         do throws(KeyFileError) {
             file = try KeyFile(content, in: context)
+            if file.privateKeys.isEmpty { try file.tryUnlocking(passphrases, in: context) }
         } catch {
             throw CredentialError(error.reason)
         }
-        let passphrases = passwords.map(Optional.some) + KeyFile.noPassphrase
-        if file.privateKeys.isEmpty, (try? file.unlock(passphrases, in: context)) == nil {
+        if file.privateKeys.isEmpty, file.isLocked {
             if file.rejects(passphrases, in: context) {
                 throw CredentialError("has another password; correct client_certificate_password")
             }

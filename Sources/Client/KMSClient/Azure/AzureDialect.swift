@@ -9,6 +9,7 @@ struct AzureDialect: OAuthDialect {
     let loginCheck: String
     let resource: String
 
+    var tokenForm: CredentialForm { .jwt }
     var tokenCommand: String { "az account get-access-token --resource \(resource)" }
 
     /// Managed HSM can have only the outer code.

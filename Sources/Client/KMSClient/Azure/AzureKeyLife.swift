@@ -37,6 +37,10 @@ extension AzureKeyVault {
             + (decrypts ? ["encrypt", "decrypt"] : [])
     }
 
+    func outcome(of specification: KeySpecification) -> KeyDescription? {
+        specification.outcome(with: KeyOperations(azure: operations(of: specification)), storesAttributes: true)
+    }
+
     func generate(_ specification: KeySpecification, deadline: Deadline) throws(BackendError) -> KeyDescription {
         let name = try freeName(for: specification, deadline)
         var body = JSONText()
@@ -61,7 +65,28 @@ extension AzureKeyVault {
         let start = current.attributes?.created.map { max(0, $0) }
         let lifetime = old.endSeconds.flatMap { end in start.flatMap { end > $0 ? min(end - $0, 1 << 32) : nil } }
         try add(AzureTags.tags(after: current.tags), lifetime: lifetime, to: &body)
-        return try create(name, old.curve, bits: old.bits, body, deadline)
+        let new = try create(name, old.curve, bits: old.bits, body, deadline)
+        do {
+            try removeLabels(of: current, deadline)
+        } catch var failure {
+            failure.message = "the key is rotated, but its old version has the label too: \(failure.message)"
+            throw failure
+        }
+        return new
+    }
+
+    func add(_ operations: KeyOperations, to version: KeyID, deadline: Deadline) throws(BackendError) {
+        let path = try id(of: version).text
+        let old = try key(path, deadline)
+        let wanted = self.operations(
+            of: KeySpecification(name: nil, type: try description(of: old).type, operations: operations))
+        guard operations.values.isSubset(of: KeyOperations(azure: wanted).values) else {
+            throw BackendError(.unsupported, "an Azure key can only sign, and an RSA key can also decrypt")
+        }
+        var body = JSONText()
+        body.add("key_ops", Set(wanted + (old.key.key_ops ?? [])).sorted())
+        let call = KMSCall(method: .patch, path: Self.path("keys/\(path)"), doing: "update \(path)")
+        let _: AzureKey = try session.call(call, fields: body, deadline: deadline)
     }
 
     private func tags(of specification: KeySpecification) throws(BackendError) -> [String: String] {
@@ -163,5 +188,13 @@ extension AzureKeyVault {
         let path = Self.path("keys/\(try name(ofWholeKey: wholeKey))")
         try session.call(
             KMSCall(method: .delete, path: path, doing: "delete \(wholeKey)", isRepeatable: false), deadline: deadline)
+    }
+}
+
+extension KeyOperations {
+    /// The module verifies and encrypts locally.
+    init(azure permitted: [String]) {
+        let signing: [KeyOperation] = permitted.contains("sign") ? [.sign, .verify] : []
+        self.init(signing + (permitted.contains("decrypt") ? [.decrypt, .encrypt] : []))
     }
 }

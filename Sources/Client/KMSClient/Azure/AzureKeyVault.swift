@@ -166,11 +166,8 @@ final class AzureKeyVault: VersionedBackend {
         } catch {
             throw BackendError(key: id.text, unsupportedType: error.message)
         }
-        let permitted = response.key.key_ops ?? []
-        // The module verifies and encrypts locally.
-        var operations: [KeyOperation] = permitted.contains("sign") ? [.sign, .verify] : []
-        if permitted.contains("decrypt") { operations += [.decrypt, .encrypt] }
-        var key = KeyDescription(id, type: kind.objectType, operations: KeyOperations(operations))
+        let operations = KeyOperations(azure: response.key.key_ops ?? [])
+        var key = KeyDescription(id, type: kind.objectType, operations: operations)
         (key.publicKey, key.bits, key.curve) = (info, kind.bits, kind.curve)
         key.isEnabled = response.attributes?.enabled ?? true
         // A certificate's private key may be readable as a secret.

@@ -16,9 +16,10 @@ enum AzureTags {
         tags?[prefix + "id"] != nil || tags?[prefix + "label"] != nil
     }
 
-    /// The tags of the version that follows one with `old`. An ID or a label stays with its own key pair.
+    /// The tags of the version that follows one with `old`. An ID stays with its own key pair.
     static func tags(after old: [String: String]?) throws(BackendError) -> [String: String] {
-        var next: [String: String] = try tags(for: [:], keeping: old)
+        var next: [String: String] = try tags(
+            for: attributes(in: old).filter { KeySpecification.isInherited($0.key) }, keeping: old)
         if identify(old) { next[historyMarker] = "true" }
         return next
     }
@@ -31,15 +32,12 @@ enum AzureTags {
         return attributes
     }
 
-    /// Replaces our tags among `old`. A key has at most 15 tags, so the flags that programs set are not stored.
+    /// Replaces our tags among `old`.
     static func tags(for attributes: [String: [UInt8]], keeping old: [String: String]? = nil) throws(BackendError)
         -> [String: String]
     {
         var tags = (old ?? [:]).filter { !$0.key.hasPrefix(prefix) }
-        for (name, value) in attributes
-        where !value.isEmpty
-            && (KeySpecification.isMeaningful(name) || ["public-hidden", "public-implied"].contains(name))
-        {
+        for (name, value) in attributes where !KeySpecification.isBlank(name, value) {
             tags[prefix + name] = PercentCoding.encode(value)
         }
         guard tags.count <= 15, tags.values.allSatisfy({ $0.count <= 256 }) else {
@@ -86,6 +84,13 @@ extension AzureKeyVault {
         if AzureTags.identify(tags) { try markHistory(above: id(of: key), deadline) }
         let changed = try description(of: setTags(tags, of: id(of: key), deadline))
         return labelled([changed]).first ?? changed
+    }
+
+    /// The label has moved to a newer version.
+    func removeLabels(of old: AzureKey, _ deadline: Deadline) throws(BackendError) {
+        let rest = (old.tags ?? [:]).filter { !($0.key.hasPrefix(AzureTags.prefix) && $0.key.hasSuffix("label")) }
+        guard rest != old.tags ?? [:], let version = KeyVersion(azureID: old.key.kid) else { return }
+        _ = try setTags(rest, of: version, deadline)
     }
 
     /// Keeps a version findable by its tags if it is not the newest.

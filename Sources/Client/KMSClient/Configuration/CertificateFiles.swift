@@ -4,8 +4,8 @@ internal import OpenSSLCrypto
 /// A file that somebody named, or put into a folder that somebody named.
 struct CertificateFile {
     let path: String
-    /// DER; never empty.
-    let certificates: [[UInt8]]
+    /// It has at least one certificate.
+    let content: KeyFile
 
     /// The file's name without its ending: what people call the certificate by.
     var name: String {
@@ -18,13 +18,13 @@ extension ConfigurationEntry {
     /// A file with certificates.
     func certificateFile(_ path: String) throws(ConfigurationError) -> CertificateFile {
         var file = try self.file(path)
-        return CertificateFile(path: file.path, certificates: try certificates(&file.bytes, of: file.path))
+        return CertificateFile(path: file.path, content: try certificates(&file.bytes, of: file.path))
     }
 
     /// - Parameter name: of the bytes, for messages.
-    func certificates(_ bytes: inout [UInt8], of name: String) throws(ConfigurationError) -> [[UInt8]] {
+    func certificates(_ bytes: inout [UInt8], of name: String) throws(ConfigurationError) -> KeyFile {
         try reading(name) { context in
-            try KeyFile.withCertificates(Secret(copying: &bytes), in: context).certificates
+            try KeyFile.withCertificates(Secret(copying: &bytes), in: context)
         }
     }
 
@@ -42,10 +42,12 @@ extension ConfigurationEntry {
         for name in names.sorted() where ConfigurationEntry.isCertificateName(name) {
             guard var file = try? GivenFile(path: folder + "/" + name, limit: 16 << 20) else { continue }
             // A damaged certificate is an error all the same: it would be missed later.
-            let isCertificate = file.bytes.offset(of: "-----BEGIN CERTIFICATE-----") != nil
+            let isCertificate = ["", "TRUSTED "].contains {
+                file.bytes.offset(of: "-----BEGIN \($0)CERTIFICATE-----") != nil
+            }
             do throws(ConfigurationError) {
                 files.append(
-                    CertificateFile(path: file.path, certificates: try certificates(&file.bytes, of: file.path)))
+                    CertificateFile(path: file.path, content: try certificates(&file.bytes, of: file.path)))
             } catch {
                 if isCertificate { throw error }
             }

@@ -42,7 +42,7 @@ package struct Configuration: Sendable {
         package var endpointChoice = EndpointChoice.lastGood
         /// For a KMS that keeps none.
         package var certificates: [Certificate] = []
-        package var verifiedSignatures = VerifiedSignatures.rsa
+        package var verifiedSignatures = VerifiedSignatures.auto
         /// Keys that a session generates are made and held in this process instead of the KMS: faster, and in this
         /// machine's memory.
         package var hasLocalSessionKeys = false
@@ -58,6 +58,8 @@ package struct Configuration: Sendable {
         package var listsAllKeyTypes: Bool = false
         /// Why the credential that the cloud's own tools use is unusable.
         var credentialFailure: String?
+        /// Why the slot does not get a credential that the configuration has for another endpoint.
+        var withheldCredential: String?
         /// The file in which its settings belong, for messages.
         var settingsPlace: String = "the configuration file"
         /// nil outside of tests.
@@ -116,8 +118,7 @@ package struct Configuration: Sendable {
     package static var defaultPaths: [String] { ["/etc/kms-pkcs11/kms-pkcs11.conf", "/etc/fortanix/pkcs11.conf"] }
 
     /// Reads file and environment. Variables: those of `pathVariables` name the file, `KMS_PKCS11_LOG` the log level;
-    /// `SettingVariables` and those of its backend override the file for the default slot
-    /// (`FORTANIX_API_ENDPOINT`, `FORTANIX_API_KEY`);
+    /// `SlotEntries` applies `SettingVariables` and the variables of each slot's backend;
     /// `HTTPS_PROXY`, `ALL_PROXY` and `NO_PROXY`, also in lower case, hold where the file says nothing. An empty variable
     /// counts as unset.
     ///

@@ -33,7 +33,7 @@ package enum ConfigurationKeys {
                 "batch_signatures", .flag { slot, isOn, _ in slot.batchesSignatures = isOn }, standard: "true"),
             ConfigurationKey(
                 "verify_signatures", .choice { (slot, which: VerifiedSignatures) in slot.verifiedSignatures = which },
-                standard: "\"rsa\""),
+                standard: "\"auto\""),
             ConfigurationKey(
                 "session_keys", .text(SlotRules.sessionKeys), standard: "\"kms\"",
                 effective: { $0.hasLocalSessionKeys ? "\"local\"" : "\"kms\"" }),
@@ -53,7 +53,7 @@ package enum ConfigurationKeys {
             ConfigurationKey("endpoints", .texts(SlotRules.endpoints), standard: "none", group: .endpoints),
             ConfigurationKey(
                 "endpoint_choice", .choice { (slot, choice: EndpointChoice) in slot.endpointChoice = choice },
-                standard: "\"last_good\""),
+                standard: "by backend", effective: { "\"\($0.endpointChoice.rawValue)\"" }),
             ConfigurationKey(
                 "failover_timeout_millis",
                 .number(10...600_000) { slot, limit, _ in slot.failoverMilliseconds = limit }, standard: "2000",

@@ -15,6 +15,10 @@ struct ConfigurationLayers {
     /// Without `[[slot]]` the top describes the only one.
     var slots = [Slot(origin: "")]
     var log: [String: ConfigurationEntry] = [:]
+    /// The `KMS_PKCS11_` variables, which apply to the first slot.
+    private var variables: [String: ConfigurationEntry] = [:]
+
+    init() {}
 
     /// Whether nothing was said.
     var isEmpty: Bool { top.isEmpty && log.isEmpty && slots.allSatisfy(\.entries.isEmpty) }
@@ -30,7 +34,7 @@ struct ConfigurationLayers {
         {
             throw backend.error("\(written.origin) sets a different backend; remove one of the two")
         }
-        slots[0].entries = ConfigurationLayers.merge(slots[0].entries, given)
+        variables = given
     }
 
     // MARK: - Slots
@@ -42,14 +46,14 @@ struct ConfigurationLayers {
         var done: [Configuration.Slot] = []
         var values: [Configuration.Value] = []
         for (index, slot) in slots.enumerated() {
-            let backend = ConfigurationLayers.backend(of: slot.entries["backend"] ?? top["backend"])
-            var entries = ConfigurationLayers.merge(inherited(by: backend), slot.entries)
-            entries = ConfigurationLayers.merge(
-                variables(of: backend, beside: entries, scope, isFallback: true), entries)
-            if index == 0 {
-                entries = ConfigurationLayers.merge(
-                    entries, variables(of: backend, beside: entries, scope, isFallback: false))
-            }
+            let own = index == 0 ? variables : [:]
+            let backend = ConfigurationLayers.backend(of: own["backend"] ?? slot.entries["backend"] ?? top["backend"])
+            var collected = SlotEntries(inherited(by: backend))
+            collected.override(with: slot.entries)
+            collected.override(with: own)
+            collected.apply(
+                BackendTable.kind(backend).variables, isFirstSlot: index == 0, environment: scope.environment)
+            var entries = collected.entries
             let hasClientCertificate = entries["cert_file"] != nil
             scope.hasCredentials = [.everything, .forLogins, .all(ofSlot: index)].contains(secrets)
             if !scope.hasCredentials {
@@ -74,6 +78,7 @@ struct ConfigurationLayers {
                 settings.credentialFailure = error.description
             }
             settings.hasClientCertificate = hasClientCertificate
+            settings.withheldCredential = collected.withheld
             guard !done.contains(where: { $0.label == settings.label }) else {
                 throw ConfigurationError(
                     "\(slot.origin): two slots have the label \"\(settings.label)\"; give each [[slot]] its own label")
@@ -124,35 +129,6 @@ struct ConfigurationLayers {
             if isForeign || (isOther && isPersonal) { entries[key.name] = nil }
         }
         return entries
-    }
-
-    private func variables(
-        of backend: String, beside said: [String: ConfigurationEntry], _ scope: ConfigurationScope, isFallback: Bool
-    ) -> [String: ConfigurationEntry] {
-        var entries: [String: ConfigurationEntry] = [:]
-        for variable in BackendTable.kind(backend).variables
-        where variable.isFallback == isFallback && entries[variable.key] == nil {
-            guard let text = scope.environment(variable.name) else { continue }
-            if let (key, wanted) = variable.condition, case .text(let found) = said[key]?.value, found != wanted {
-                continue
-            }
-            entries[variable.key] = ConfigurationEntry(variable.key, variable: variable.name, text: text)
-        }
-        return entries
-    }
-
-    /// What `upper` says of one key of a group, it says of the group.
-    private static func merge(
-        _ lower: [String: ConfigurationEntry], _ upper: [String: ConfigurationEntry]
-    ) -> [String: ConfigurationEntry] {
-        let keys = ConfigurationKeys.slot
-        let groups = keys.filter { upper[$0.name] != nil }.compactMap(\.group)
-        var merged = lower
-        for key in keys {
-            if let group = key.group, groups.contains(group) { merged[key.name] = nil }
-            if let entry = upper[key.name] { merged[key.name] = entry }
-        }
-        return merged
     }
 
     private static func value(

@@ -8,6 +8,9 @@ struct ConfigurationReader {
     private let root: ConfigurationDocument.Table
     private(set) var warnings: [String] = []
 
+    /// The provider's MAX_SLOTS is the same.
+    private static var maxSlots: Int { 256 }
+
     init(_ file: GivenFile) throws(ConfigurationError) {
         self.file = file
         guard !file.isWorldWritable else {
@@ -30,6 +33,10 @@ struct ConfigurationReader {
         guard let entry = root["slot"] else { return layers }
         guard case .tables(let tables) = entry.value, !tables.isEmpty else {
             throw error(entry.line, "slot must be written as [[slot]], once per slot")
+        }
+        guard tables.count <= Self.maxSlots else {
+            throw error(
+                tables[Self.maxSlots].line, "more than \(Self.maxSlots) slots are not supported; split the file")
         }
         layers.slots = []
         for table in tables {

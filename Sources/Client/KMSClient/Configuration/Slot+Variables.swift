@@ -24,7 +24,8 @@ extension Configuration.Slot {
         var own: [String: String] = ["KMS_PKCS11_BACKEND": OpenBao.name, "KMS_PKCS11_LABEL": OpenBao.name]
         // `bao login` and `vault login` write this file. A token in a variable takes precedence.
         let file: String? = environment("BAO_TOKEN_PATH") ?? environment("HOME").map { $0 + "/.vault-token" }
-        if let file, GivenFile.exists(file) { own["KMS_PKCS11_API_KEY_FILE"] = file }
+        let hasToken = ["BAO_TOKEN", "VAULT_TOKEN"].contains { environment($0) != nil }
+        if let file, !hasToken, GivenFile.exists(file) { own["KMS_PKCS11_API_KEY_FILE"] = file }
         let settings: [String: String] = own
         return try Configuration.Slot(reading: secrets, in: context) {
             $0.hasPrefix("KMS_PKCS11_") ? settings[$0] : environment($0)

@@ -13,14 +13,14 @@ extension SlotRules {
         _ slot: inout Configuration.Slot, _ path: String, _ entry: ConfigurationEntry
     ) throws(ConfigurationError) {
         let file = try entry.certificateFile(path)
-        try add(file.certificates, to: &slot, entry)
+        try add(file.content, to: &slot, entry)
         slot.tls.authorityFile = file.path
     }
 
     static func authorityFolder(
         _ slot: inout Configuration.Slot, _ path: String, _ entry: ConfigurationEntry
     ) throws(ConfigurationError) {
-        for file in try entry.certificateFolder(entry.located(path)) { try add(file.certificates, to: &slot, entry) }
+        for file in try entry.certificateFolder(entry.located(path)) { try add(file.content, to: &slot, entry) }
     }
 
     static func authorities(
@@ -37,9 +37,9 @@ extension SlotRules {
     }
 
     private static func add(
-        _ certificates: [[UInt8]], to slot: inout Configuration.Slot, _ entry: ConfigurationEntry
+        _ file: KeyFile, to slot: inout Configuration.Slot, _ entry: ConfigurationEntry
     ) throws(ConfigurationError) {
-        let text = try entry.reading("it") { _ in try KeyFile.text(of: certificates) }
+        let text = try entry.reading("it") { _ in try file.trustStoreText() }
         slot.tls.authorities = (slot.tls.authorities ?? []) + text
     }
 

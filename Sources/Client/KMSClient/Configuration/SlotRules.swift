@@ -1,5 +1,6 @@
 internal import KMSSupport
 internal import KMSTransport
+internal import OpenSSLCrypto
 
 /// What the keys of a slot mean: each checks its value and sets it.
 enum SlotRules {
@@ -37,7 +38,7 @@ enum SlotRules {
         let isFolder = (try? GivenFile.names(inFolder: entry.absolute(path))) != nil
         let files = isFolder ? try entry.certificateFolder(path) : [try entry.certificateFile(path)]
         for file in files {
-            for (index, der) in file.certificates.enumerated()
+            for (index, der) in file.content.certificates.enumerated()
             where !slot.certificates.contains(where: { $0.der == der }) {
                 let name = index == 0 ? file.name : "\(file.name) (issuer \(index))"
                 slot.certificates.append(Configuration.Certificate(name: name, der: der))
@@ -66,7 +67,7 @@ enum SlotRules {
         let isReference = CredentialSource.isReference(text)
         if !isReference { try entry.checkSecrecy(of: "the API key", instead: "write file:/path or env:NAME") }
         do throws(CredentialError) {
-            slot.apiKey = try CredentialSource.resolve(text, environment: entry.scope.environment)
+            slot.apiKey = try CredentialSource.resolve(text, for: slot.endpoints, environment: entry.scope.environment)
             slot.apiKeyReference = isReference ? text : nil
         } catch {
             throw entry.error(error.description, error.isPermission ? .permission : .invalid)

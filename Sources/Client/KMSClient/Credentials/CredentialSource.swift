@@ -1,5 +1,6 @@
 internal import KMSConfiguration
 package import KMSSupport
+internal import KMSTransport
 
 /// Where a PIN or an `api_key` comes from: the key itself, a file, or a variable.
 ///
@@ -9,18 +10,23 @@ package enum CredentialSource {
     /// The PIN that selects the slot's own credential, for programs that refuse an empty PIN.
     package static var configuredPIN: String { "configured" }
 
-    /// - Parameter text: the credential itself; `file:/path` or `file:///path`, a file that holds just the credential,
-    ///   or a configuration file with `api_key`; `env:NAME`.
-    /// - Throws: a sentence that names file or variable, never anything of their content.
+    /// - Parameters:
+    ///   - text: the credential itself; `file:/path` or `file:///path`, a file that holds just the credential, or a
+    ///     configuration file with `api_key`; `env:NAME`.
+    ///   - endpoints: those that will receive the credential. A configuration file gives it only to its own.
+    /// - Throws: a sentence that names file or variable, never a secret.
     package static func resolve(
-        _ text: String, environment: (String) -> String?
+        _ text: String, for endpoints: [String], environment: (String) -> String?
     ) throws(CredentialError) -> Secret {
-        try resolve(text, environment: environment, hops: 2)
+        try resolve(text, for: endpoints, environment: environment, hops: 2)
     }
 
     /// Only a reference becomes a `String`, which cannot be zeroed.
-    package static func resolve(_ pin: Secret, environment: (String) -> String?) throws(CredentialError) -> Secret {
-        try isReference(pin) ? resolve(pin.text, environment: environment) : word(pin, origin: "the credential")
+    package static func resolve(
+        _ pin: Secret, for endpoints: [String], environment: (String) -> String?
+    ) throws(CredentialError) -> Secret {
+        guard isReference(pin) else { return try word(pin, origin: "the credential") }
+        return try resolve(pin.text, for: endpoints, environment: environment)
     }
 
     package static func isReference(_ pin: Secret) -> Bool {
@@ -66,7 +72,7 @@ package enum CredentialSource {
 
     /// - Parameter hops: how many references may still follow; a file or variable may name another one, once.
     private static func resolve(
-        _ text: String, environment: (String) -> String?, hops: Int
+        _ text: String, for endpoints: [String], environment: (String) -> String?, hops: Int
     ) throws(CredentialError) -> Secret {
         guard isReference(text) else { return try word(Secret(text), origin: "the credential") }
         guard hops > 0 else {
@@ -75,12 +81,15 @@ package enum CredentialSource {
         if text.hasPrefix("env:") {
             let name = String(text.dropFirst(4))
             let value = try variable(text, environment)
-            if isReference(value) { return try resolve(value, environment: environment, hops: hops - 1) }
+            if isReference(value) {
+                return try resolve(value, for: endpoints, environment: environment, hops: hops - 1)
+            }
             return try word(Secret(value), origin: "environment variable \(name)")
         }
         let path = try path(String(text.dropFirst(5)))
         let content = try read(path)
-        return try credential(in: content, of: "credential file \(path)", environment: environment, hops: hops - 1)
+        return try credential(
+            in: content, of: "credential file \(path)", for: endpoints, environment: environment, hops: hops - 1)
     }
 
     private static func variable(_ reference: String, _ environment: (String) -> String?) throws(CredentialError)
@@ -120,7 +129,7 @@ package enum CredentialSource {
     ///   - origin: the file, for errors.
     ///   - hops: as above.
     package static func credential(
-        in content: Secret, of origin: String, environment: (String) -> String?, hops: Int = 1
+        in content: Secret, of origin: String, for endpoints: [String], environment: (String) -> String?, hops: Int = 1
     ) throws(CredentialError) -> Secret {
         guard !content.withBytes({ $0.starts(with: "-----BEGIN ".utf8) }) else {
             throw CredentialError("\(origin) is a PEM file; use the file with the API key or token")
@@ -145,7 +154,21 @@ package enum CredentialSource {
         guard let entry = document.root["api_key"], case .text(let value) = entry.value else {
             throw CredentialError("\(origin) has no api_key = \"…\"")
         }
-        return try resolve(value, environment: environment, hops: hops)
+        let own = recipients(in: document.root)
+        let used = ConfigurationDocument.Value.texts(endpoints).endpoints
+        if let first = own.first, let other = used.first(where: { !own.contains($0) }) {
+            throw CredentialError(
+                "\(origin) is for \(first), so its api_key is not sent to \(other); set KMS_PKCS11_CONF to that file,"
+                    + " or use a credential of \(other)")
+        }
+        return try resolve(value, for: endpoints, environment: environment, hops: hops)
+    }
+
+    /// The endpoints beside a configuration file's top-level `api_key`, or else those of the slots that inherit it.
+    private static func recipients(in table: ConfigurationDocument.Table) -> [String] {
+        if let value = (table["api_endpoint"] ?? table["endpoints"])?.value { return value.endpoints }
+        guard case .tables(let slots)? = table["slot"]?.value else { return [] }
+        return slots.filter { $0["api_key"] == nil }.flatMap(recipients)
     }
 
     /// `key=value` or `key="value"`. In base64 only the end has equals signs.
@@ -171,6 +194,18 @@ package enum CredentialSource {
             return try SecretText.credential(text)
         } catch {
             throw CredentialError("\(origin) \(error.reason)")
+        }
+    }
+}
+
+extension ConfigurationDocument.Value {
+    /// The URLs of `api_endpoint` or `endpoints`, as a slot spells them. An invalid URL, which can contain a password,
+    /// equals no slot's.
+    var endpoints: [String] {
+        switch self {
+        case .text(let address): [(try? EndpointURL(address, allowsLoopbackHTTP: true).text) ?? "an invalid URL"]
+        case .texts(let addresses): addresses.flatMap { Self.text($0).endpoints }
+        default: []
         }
     }
 }

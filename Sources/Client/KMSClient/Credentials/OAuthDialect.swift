@@ -36,10 +36,15 @@ protocol OAuthDialect: Dialect {
     var loginCheck: String { get }
     /// The command that prints an access token.
     var tokenCommand: String { get }
+    var tokenForm: CredentialForm { get }
 }
 
 extension OAuthDialect {
     var locksOut: Bool { false }
+
+    func checkForm(of credential: Secret) throws(BackendError) {
+        try CredentialForm(of: credential).require(oneOf: tokenForm, .unknown, need: "an access token: \(tokenCommand)")
+    }
 
     func logIn(_ credential: Secret, on session: KMSSession, deadline: Deadline) throws(BackendError) -> SessionToken {
         do throws(BackendError) {

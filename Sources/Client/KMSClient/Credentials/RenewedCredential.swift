@@ -20,16 +20,21 @@ package final class RenewedCredential: Sendable {
     }
 
     private let backend: any Backend
+    let endpoints: [String]
     private let held = Locked<Held?>(nil)
     /// What a file or variable held when an outage prevented its verification. A forked worker cannot read it any more.
     private let unverified = Locked<(reference: Secret, credential: Secret)?>(nil)
 
-    package init(_ backend: any Backend) { self.backend = backend }
+    package init(_ backend: any Backend, at endpoints: [String] = []) {
+        self.backend = backend
+        self.endpoints = endpoints
+    }
 
     /// The credential that a text is, or whose file or variable it names.
     package func resolve(_ text: Secret) throws(CredentialError) -> Secret {
         do throws(CredentialError) {
-            return try CredentialSource.resolve(text) { name in getenv(name).map { String(cString: $0) } }
+            return try CredentialSource.resolve(text, for: endpoints) { name in getenv(name).map { String(cString: $0) }
+            }
         } catch {
             guard let kept = unverified.withLock({ $0 }), kept.reference.equals(text) else { throw error }
             return kept.credential

@@ -13,7 +13,10 @@ enum Fortanix: BackendKind {
     }
 
     static var variables: [BackendVariable] {
-        [BackendVariable("api_endpoint", "FORTANIX_API_ENDPOINT"), BackendVariable("api_key", "FORTANIX_API_KEY")]
+        [
+            BackendVariable("api_endpoint", "FORTANIX_API_ENDPOINT", .override),
+            BackendVariable("api_key", "FORTANIX_API_KEY", .override),
+        ]
     }
 
     private static func appID(
@@ -27,6 +30,8 @@ enum Fortanix: BackendKind {
     static func complete(
         _ slot: inout Configuration.Slot, _ entries: [String: ConfigurationEntry], _ scope: ConfigurationScope
     ) throws(ConfigurationError) {
+        // Any other choice lets kmsd's standby sign for an app that the primary has revoked.
+        if entries["endpoint_choice"] == nil { slot.endpointChoice = .firstHealthy }
         if let app = entries["app_id"], entries["api_key"] == nil, entries["cert_file"] == nil {
             throw app.error("it needs cert_file and key_file, the certificate with which the app logs in")
         }

@@ -31,6 +31,8 @@ package final class FortanixDSM: Backend {
 
     package var loginReport: LoginReport? { session.loginReport }
 
+    package func checkForm(of credential: Secret) throws(BackendError) { _ = try FortanixCredential(credential) }
+
     package func authenticate(_ credential: Secret, deadline: Deadline) throws(BackendError) {
         if credential.isEmpty, let appID {
             return try session.authenticate(FortanixCredential(appID: appID).header, deadline: deadline)

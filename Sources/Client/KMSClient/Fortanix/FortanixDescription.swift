@@ -15,6 +15,9 @@ extension KeyDescription {
         unsupportedType = sobject.unknownValues[.ellipticCurve]
         if type.category == .unsupported { unsupportedType = sobject.unknownValues[.objType] ?? type.rawValue }
         binding = sobject.rsa?.binding
+        if let policy = sobject.rsa?.encryptionPolicy, policy.allSatisfy({ $0.padding != nil }) {
+            decryptionPaddings = policy.compactMap { $0.padding.flatMap(PaddingRule.init) }
+        }
         isEnabled = sobject.enabled
         state = sobject.state ?? .active
         isPublicOnly = sobject.publicOnly
@@ -31,6 +34,21 @@ extension KeyDescription {
         endSeconds = sobject.deactivationDate?.seconds
         hasFinalState = state == .deactivated || state == .compromised
         predecessor = sobject.links?.replaced.map { KeyID($0) }
+    }
+}
+
+extension PaddingRule {
+    /// Returns nil for a padding or a hash that the module does not know.
+    fileprivate init?(_ padding: RSAOptions.Padding) {
+        switch (padding.name, padding.hash) {
+        case ("PKCS1_V15", _): self = .only(.pkcs1V15)
+        case ("RAW_DECRYPT", _): self = .only(.raw)
+        case ("OAEP", nil): self = .oaepWithAnyHash
+        case ("OAEP", let name?):
+            guard let hash = HashAlgorithm(wire: name) else { return nil }
+            self = .only(.oaep(hash: hash, mgf: hash))
+        default: return nil
+        }
     }
 }
 

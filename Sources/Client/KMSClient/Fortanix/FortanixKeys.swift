@@ -36,7 +36,7 @@ extension FortanixDSM {
     /// Includes the usable keys that had the name before a rotation, because key references may still point to them.
     package func keys(named name: String, deadline: Deadline) throws(BackendError) -> [KeyDescription] {
         var found = try listKeys(matching: KeyQuery(label: name), page: nil, deadline: deadline).keys
-        var next = found.first { $0.name == name && $0.publicKey != nil && $0.type != .certificate }?.predecessor
+        var next = found.first { $0.name == name && $0.type != .certificate }?.predecessor
         for _ in 0..<FortanixDSM.maxPredecessors {
             guard let id = next else { break }
             do throws(BackendError) {

@@ -27,8 +27,8 @@ enum Google: BackendKind {
 
     static var variables: [BackendVariable] {
         [
-            BackendVariable("key_ring", "KMS_PKCS11_KEY_RING", isFallback: true),
-            BackendVariable("credentials_file", "GOOGLE_APPLICATION_CREDENTIALS", isFallback: true),
+            BackendVariable("key_ring", "KMS_PKCS11_KEY_RING"),
+            BackendVariable("credentials_file", "GOOGLE_APPLICATION_CREDENTIALS"),
         ]
     }
 

@@ -7,6 +7,7 @@ internal import KMSTransport
 struct GoogleDialect: OAuthDialect {
     let source: (any TokenSource)?
     let loginCheck: String
+    var tokenForm: CredentialForm { .googleToken }
     let tokenCommand: String = "gcloud auth print-access-token"
     let headers: RequestHeaders?
 

@@ -21,6 +21,12 @@ extension GoogleKMS {
         _ = try newName(for: specification, doing: "create a key")
     }
 
+    func outcome(of specification: KeySpecification) -> KeyDescription? {
+        (try? algorithm(for: specification)).map {
+            specification.outcome(with: $0.purpose.operations, storesAttributes: false)
+        }
+    }
+
     func generate(_ specification: KeySpecification, deadline: Deadline) throws(BackendError) -> KeyDescription {
         let algorithm = try algorithm(for: specification)
         let name = try newName(for: specification, doing: "generate a key")

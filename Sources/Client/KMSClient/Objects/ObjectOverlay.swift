@@ -76,6 +76,10 @@ package final class ObjectOverlay: Backend {
         return try overlaid(kms.describe(key, deadline: deadline))
     }
 
+    package func keys(named name: String, deadline: Deadline) throws(BackendError) -> [KeyDescription] {
+        try kms.keys(named: name, deadline: deadline).map(overlaid)
+    }
+
     private func overlaid(_ key: KeyDescription) throws(BackendError) -> KeyDescription {
         guard key.type != .certificate else { return key }
         var key = key
@@ -101,6 +105,14 @@ package final class ObjectOverlay: Backend {
     }
 
     // MARK: Writing
+
+    package func outcome(of specification: KeySpecification) throws(BackendError) -> KeyDescription? {
+        var bare = specification
+        bare.attributes = [:]
+        var key = try kms.outcome(of: bare)
+        key?.isChangeable = true
+        return key
+    }
 
     package func generate(_ specification: KeySpecification, deadline: Deadline) throws(BackendError) -> KeyDescription
     {
@@ -152,7 +164,7 @@ package final class ObjectOverlay: Backend {
         guard !label.isEmpty, let text = String(validating: label, as: UTF8.self) else { return }
         let found =
             try listKeys(matching: KeyQuery(label: text), page: nil, deadline: deadline).keys
-            + ((try? kms.keys(named: text, deadline: deadline).map(overlaid)) ?? [])
+            + ((try? keys(named: text, deadline: deadline)) ?? [])
         guard
             found.contains(where: { $0.label == label && $0.id != own && !$0.isPublicOnly && $0.type != .certificate })
         else { return }
@@ -175,13 +187,14 @@ package final class ObjectOverlay: Backend {
         return try save(old, attributes)
     }
 
-    /// A label names a key's current version, as a key's name does. An ID stays with its key pair.
+    /// A label names a key's current version, as a key's name does. The restrictions apply to that too, and an ID stays.
     package func moveLabel(from oldID: KeyID, to newID: KeyID, deadline: Deadline) throws(BackendError) {
         let oldKey = try kms.describe(oldID, deadline: deadline)
         guard var record = try files.record(oldID, publicKey: oldKey.publicKey) else { return }
         let labels = record.attributes.filter { $0.key.hasSuffix("label") }
-        guard !labels.isEmpty else { return }
-        _ = try save(kms.describe(newID, deadline: deadline), labels.mapValues(Array.init))
+        let inherited = record.attributes.filter { KeySpecification.isInherited($0.key) }
+        guard !inherited.isEmpty else { return }
+        _ = try save(kms.describe(newID, deadline: deadline), inherited.mapValues(Array.init))
         record.attributes = record.attributes.filter { labels[$0.key] == nil }
         try files.write(record)
     }

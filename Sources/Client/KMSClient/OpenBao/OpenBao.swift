@@ -32,10 +32,13 @@ enum OpenBao: BackendKind {
         ]
         var variables: [BackendVariable] = []
         for prefix in ["BAO_", "VAULT_"] {
-            variables.append(BackendVariable("api_endpoint", prefix + "ADDR"))
+            variables.append(BackendVariable("api_endpoint", prefix + "ADDR", .defaultOfFirstSlot))
             // An administrator's shell has a token, too, which is no credential of a role or a user.
-            variables.append(BackendVariable("api_key", prefix + "TOKEN", with: ("auth", "token")))
-            for (key, name) in fallbacks { variables.append(BackendVariable(key, prefix + name, isFallback: true)) }
+            variables.append(
+                BackendVariable(
+                    "api_key", prefix + "TOKEN", .defaultOfFirstSlot, with: ("auth", "token"),
+                    recipient: prefix + "ADDR"))
+            for (key, name) in fallbacks { variables.append(BackendVariable(key, prefix + name)) }
         }
         return variables
     }

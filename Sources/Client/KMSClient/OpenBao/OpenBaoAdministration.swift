@@ -53,9 +53,7 @@ extension OpenBaoTransit: KeyAdministration {
     }
 
     package func delete(wholeKey name: String, deadline: Deadline) throws(BackendError) {
-        var body = JSONText()
-        body.add("deletion_allowed", raw: Array("true".utf8))
-        try order("keys/\(name)/config", body, doing: "delete \(name)", deadline: deadline)
+        try allowDeletion(of: name, doing: "delete \(name)", deadline: deadline)
         try order("keys/\(name)", method: .delete, doing: "delete \(name)", deadline: deadline)
     }
 

@@ -1,5 +1,5 @@
 internal import FoundationEssentials
-internal import KMSBackend
+package import KMSBackend
 internal import KMSModel
 internal import KMSSupport
 internal import OpenSSLCrypto
@@ -23,16 +23,15 @@ extension OpenBaoTransit {
             let id = OpenBaoKeyID(name: name, version: version)
             var description = KeyDescription(
                 id: KeyID(id.text), name: version == key.latestVersion ? name : id.text, type: type.type,
-                operations: key.operations(of: type, version: version))
+                operations: type.operations(signs: version >= key.firstForSigning ?? 0))
             description.bits = type.bits > 0 ? type.bits : key.size.map { min(max($0, 0), 1 << 20) * 8 }
             description.curve = type.curve
             description.state = key.isDeleted == true ? .deleted : .active
-            description.isNeverExportable = key.isExportable != true
+            description.isProtected = key.allowsDeletion != true
             description.isChangeable = false
             description.isLocal = key.isImported != true
             description.attributes = ["id": Array(id.text.utf8)]
-            // Whoever may export a key of Transit gets it as it is.
-            if key.isExportable == true { description.attributes["sensitive"] = Array("false".utf8) }
+            if key.isExportable == true { description.allowPlainExport() }
             let parts = key.versions?["\(version)"]
             description.creationTime = parts?.creationTime
             do {
@@ -45,6 +44,14 @@ extension OpenBaoTransit {
             }
         }
         return found
+    }
+
+    package func outcome(of specification: KeySpecification) -> KeyDescription? {
+        guard let type = try? OpenBaoKeyType(specification, doing: "") else { return nil }
+        var key = specification.outcome(with: type.operations(signs: true), storesAttributes: false)
+        key.isProtected = !specification.isDestroyable
+        if specification.operations.contains(.export) { key.allowPlainExport() }
+        return key
     }
 
     /// DER SubjectPublicKeyInfo.
@@ -81,15 +88,23 @@ extension OpenBaoTransit {
     }
 }
 
-extension OpenBaoKey {
-    fileprivate func operations(of type: OpenBaoKeyType, version: Int) -> KeyOperations {
-        var operations: Set<KeyOperation> = isExportable == true ? [.export] : []
-        let isSigning = version >= firstForSigning ?? 0
-        switch type.type {
+extension KeyDescription {
+    /// Transit exports a key without wrapping it.
+    fileprivate mutating func allowPlainExport() {
+        operations = KeyOperations(operations.values.union([.export]))
+        isNeverExportable = false
+        attributes["sensitive"] = Array("false".utf8)
+    }
+}
+
+extension OpenBaoKeyType {
+    fileprivate func operations(signs isSigning: Bool) -> KeyOperations {
+        var operations: Set<KeyOperation> = []
+        switch type {
         case .rsa:
             operations.formUnion([.verify, .encrypt, .decrypt])
             if isSigning { operations.insert(.sign) }
-        case _ where type.type.isAsymmetric:
+        case _ where type.isAsymmetric:
             operations.insert(.verify)
             if isSigning { operations.insert(.sign) }
         case .hmac:

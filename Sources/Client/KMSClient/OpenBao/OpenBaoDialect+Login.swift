@@ -7,6 +7,20 @@ internal import KMSTransport
 // How each auth method turns a credential into a token.
 
 extension OpenBaoDialect {
+    func checkForm(of credential: Secret) throws(BackendError) {
+        guard !credential.isEmpty else { return }
+        let form = CredentialForm(of: credential)
+        switch way {
+        case .token:
+            let need = "a token; for other credentials, set auth = \"approle\", \"userpass\" or \"jwt\""
+            try form.require(oneOf: .transitToken, .unknown, need: need)
+        case .approle: try form.require(oneOf: .nameAndSecret, need: "ROLE_ID:SECRET_ID")
+        case .userpass: try form.require(oneOf: .nameAndSecret, need: "USER:PASSWORD")
+        case .jwt, .kubernetes: try form.require(oneOf: .jwt, need: "a JWT; to use jwt_file, omit the PIN and api_key")
+        case .agent: try form.require(need: "none with auth = \"agent\"; omit the PIN and api_key")
+        }
+    }
+
     func logIn(
         _ credential: Secret, on session: KMSSession, deadline: Deadline
     ) throws(BackendError) -> SessionToken {
@@ -122,11 +136,6 @@ extension OpenBaoDialect {
     private func lookUp(
         _ token: Secret, on session: KMSSession, deadline: Deadline
     ) throws(BackendError) -> SessionToken {
-        guard !token.withBytes({ $0.contains(UInt8(ascii: ":")) }) else {
-            throw BackendError(
-                .unauthenticated,
-                "login: the credential is not a token; for a role or a user set auth = \"approle\" or \"userpass\"")
-        }
         let header = Secret(joining: [Secret("Bearer "), token])
         let data = try ownToken(header, hiding: token, on: session, deadline: deadline)
         let seconds = data?.isRenewable == true ? data?.seconds ?? 0 : 0
@@ -138,10 +147,6 @@ extension OpenBaoDialect {
     private func lookUpAgentToken(
         _ credential: Secret, on session: KMSSession, deadline: Deadline
     ) throws(BackendError) -> SessionToken {
-        guard credential.isEmpty else {
-            throw BackendError(
-                .unauthenticated, "login: auth = \"agent\" uses no credential; omit the PIN and api_key")
-        }
         let data = try ownToken(credential, hiding: nil, on: session, deadline: deadline)
         return SessionToken(
             header: credential, owner: data?.entityID ?? "", life: .lease(0), report: LoginReport("the agent's token"))
@@ -171,13 +176,6 @@ extension OpenBaoDialect {
                 )
             var error = refusal(of: response, doing: "login: \(cause)", hiding: secret)
             error.remedy = remedy
-            throw error
-        }
-        // Vault responds to a JWT with "internal error". Every JWT begins with the base64 of `{"`.
-        if response.status == 500, secret?.withBytes({ $0.starts(with: "eyJ".utf8) }) == true {
-            var error = refusal(
-                of: response, doing: "login: the credential is a JWT; set auth = \"jwt\"", hiding: secret)
-            error.kind = .unauthenticated
             throw error
         }
         guard response.status != 403 else { return nil }

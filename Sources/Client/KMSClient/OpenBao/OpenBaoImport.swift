@@ -39,7 +39,7 @@ extension OpenBaoTransit {
             throw BackendError(.invalid, "\(doing): \(error)")
         }
         try order("keys/\(name)/import", body, doing: doing, deadline: deadline)
-        return try made(name, doing: doing, deadline: deadline)
+        return try made(name, as: specification, doing: doing, deadline: deadline)
     }
 
     package func prepareImport(_ specification: KeySpecification, deadline: Deadline) throws(BackendError) {

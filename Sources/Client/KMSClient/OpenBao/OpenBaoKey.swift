@@ -33,6 +33,7 @@ struct OpenBaoKey: Decodable {
     var isExportable: Bool?
     var isImported: Bool?
     var isDeleted: Bool?
+    var allowsDeletion: Bool?
     /// In bytes, of HMAC keys.
     var size: Int?
     var latestVersion: Int
@@ -49,6 +50,7 @@ struct OpenBaoKey: Decodable {
         case isExportable = "exportable"
         case isImported = "imported_key"
         case isDeleted = "soft_deleted"
+        case allowsDeletion = "deletion_allowed"
         case size = "key_size"
         case latestVersion = "latest_version"
         case firstForDecryption = "min_decryption_version"

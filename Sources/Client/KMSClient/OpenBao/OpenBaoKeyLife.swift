@@ -21,7 +21,7 @@ extension OpenBaoTransit {
         if type.bits == 0 { body.add("key_size", (specification.bits ?? 0) / 8) }
         if specification.operations.contains(.export) { body.add("exportable", raw: Array("true".utf8)) }
         try order("keys/\(name)", body, doing: doing, deadline: deadline)
-        return try made(name, doing: doing, deadline: deadline)
+        return try made(name, as: specification, doing: doing, deadline: deadline)
     }
 
     package func delete(_ key: KeyID, deadline: Deadline) throws(BackendError) {
@@ -38,7 +38,11 @@ extension OpenBaoTransit {
                 "\(doing): the KMS deletes a key with all its \(known.latestVersion) versions; to do that, use"
                     + " the KMS's own tool")
         }
-        try delete(wholeKey: id.name, deadline: deadline)
+        guard known.allowsDeletion == true else {
+            throw BackendError(
+                .forbidden, "\(doing): the key lacks deletion_allowed", remedy: "Use `kmsctl key delete`.")
+        }
+        try order("keys/\(id.name)", method: .delete, doing: doing, deadline: deadline)
     }
 
     // MARK: -
@@ -68,13 +72,29 @@ extension OpenBaoTransit {
         return name
     }
 
-    /// A node that is not the leader may know of a new key some milliseconds later.
-    func made(_ name: String, doing: String, deadline: Deadline) throws(BackendError) -> KeyDescription {
+    func allowDeletion(of name: String, doing: String, deadline: Deadline) throws(BackendError) {
+        var body = JSONText()
+        body.add("deletion_allowed", raw: Array("true".utf8))
+        try order("keys/\(name)/config", body, doing: doing, deadline: deadline)
+    }
+
+    /// Completes a new key. A node that is not the leader may know of it some milliseconds later.
+    func made(_ name: String, as specification: KeySpecification, doing: String, deadline: Deadline)
+        throws(BackendError) -> KeyDescription
+    {
+        var isProtected = !specification.isDestroyable
+        do {
+            if !isProtected { try allowDeletion(of: name, doing: doing, deadline: deadline) }
+        } catch {
+            isProtected = true
+            Log.warning("the key \(name) was created, but only an administrator can delete it: \(error.message)")
+        }
         let patience = deadline.limited(toMilliseconds: 2_000)
         while true {
             if var key = try keys(name, deadline).last(where: { $0.type != .certificate }) {
                 // A host may have wanted none.
                 key.attributes["label"] = Array(name.utf8)
+                key.isProtected = isProtected
                 return key
             }
             guard !patience.isOver else {

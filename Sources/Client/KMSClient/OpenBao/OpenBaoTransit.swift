@@ -42,13 +42,15 @@ package final class OpenBaoTransit: Backend {
         [
             .signRSAPKCS1, .signRSAPSS, .signECDSA, .signTLS1, .signEdDSA, .mldsa, .signRSAOtherHashes, .hmac,
             .hmacOtherHashes, .decryptRSAOAEP, .openAESGCM,
-            .generateRSA, .generateEC, .generateEdwards, .generateAES, .generateSecret, .importKeys,
+            .generateRSA, .generateEC, .generateEdwards, .generateAES, .generateSecret, .importKeys, .reusedKeyIDs,
         ]
     }
 
     package func authenticate(_ credential: Secret, deadline: Deadline) throws(BackendError) {
         try session.authenticate(credential, deadline: deadline)
     }
+
+    package func checkForm(of credential: Secret) throws(BackendError) { try session.dialect.checkForm(of: credential) }
 
     package func reloadCredentialFiles() { settings.jwtFile?.file.reload() }
 

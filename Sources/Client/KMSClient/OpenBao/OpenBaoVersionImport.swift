@@ -31,6 +31,6 @@ extension OpenBaoTransit: VersionImport {
             throw BackendError(.invalid, "\(doing): \(error)")
         }
         try order("keys/\(name)/import_version", body, doing: doing, deadline: deadline)
-        return try made(name, doing: doing, deadline: deadline)
+        return try made(name, as: specification, doing: doing, deadline: deadline)
     }
 }

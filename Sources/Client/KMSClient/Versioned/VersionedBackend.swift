@@ -55,6 +55,8 @@ extension VersionedBackend {
         try session.authenticate(credential, deadline: deadline)
     }
 
+    func checkForm(of credential: Secret) throws(BackendError) { try session.dialect.checkForm(of: credential) }
+
     var loginReport: LoginReport? { session.loginReport }
 
     func signOut(deadline: Deadline) { session.signOut(deadline: deadline) }

@@ -1,16 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 internal import CPKCS11
+internal import Glibc
 internal import KMSBackend
 internal import KMSClient
+internal import KMSModel
 internal import KMSSupport
 
 // The interface of Include/kms_loading.h.
 
 /// A constant that callers keep for the life of the process, like `functionList`.
 private nonisolated(unsafe) var loading = kms_loading(
-    version: CK_VERSION(major: 1, minor: 2), can_postpone: canPostpone, refresh: refreshSlot,
+    version: CK_VERSION(major: 1, minor: 3), can_postpone: canPostpone, refresh: refreshSlot,
     get_identity: getSlotIdentity, get_settings: getSettings, is_denied: isSigningDenied,
-    get_placeholder: getPlaceholder, is_fallback: isFallback)
+    get_placeholder: getPlaceholder, is_fallback: isFallback, is_unusable: isKeyUnusable, could_accept: couldAcceptPIN)
 
 extension FunctionTables {
     static var loading: UnsafeMutablePointer<kms_loading> { withUnsafeMutablePointer(to: &Cryptoki.loading) { $0 } }
@@ -63,13 +65,38 @@ func getSettings(loaded: UnsafeMutablePointer<CK_BYTE>?, current: UnsafeMutableP
 
 @c(kms_loading_is_denied)
 func isSigningDenied(slot: CK_SLOT_ID, publicKey: UnsafePointer<CK_BYTE>?, length: CK_ULONG) -> CK_BBOOL {
-    var isDenied = false
-    _ = entry("is_denied") { library throws(CKError) in
-        guard let publicKey, length <= 1 << 16 else { throw CKError(CKR_ARGUMENTS_BAD) }
-        let token = try library.token(slot)
-        isDenied = token.keyLoader.isDenied(Array(UnsafeBufferPointer(start: publicKey, count: Int(length))), on: token)
+    test("is_denied", slot, publicKey, length) { $0.keyLoader.isDenied($1, on: $0) }
+}
+
+@c(kms_loading_is_unusable)
+func isKeyUnusable(slot: CK_SLOT_ID, publicKey: UnsafePointer<CK_BYTE>?, length: CK_ULONG) -> CK_BBOOL {
+    test("is_unusable", slot, publicKey, length) { token, publicKey in
+        guard let object = token.store.key(withPublicKey: publicKey), let key = object.key else { return false }
+        return !key.isEnabled || key.state != .active || !object.attributes.flag(CKA_SIGN)
     }
-    return isDenied ? 1 : 0
+}
+
+private func test(
+    _ name: StaticString, _ slot: CK_SLOT_ID, _ publicKey: UnsafePointer<CK_BYTE>?, _ length: CK_ULONG,
+    _ body: (Token, [UInt8]) -> Bool
+) -> CK_BBOOL {
+    var isTrue = false
+    _ = entry(name) { library throws(CKError) in
+        guard let publicKey, length <= 1 << 16 else { throw CKError(CKR_ARGUMENTS_BAD) }
+        isTrue = body(try library.token(slot), Array(UnsafeBufferPointer(start: publicKey, count: Int(length))))
+    }
+    return isTrue ? 1 : 0
+}
+
+@c(kms_loading_could_accept)
+func couldAcceptPIN(pin: UnsafePointer<CChar>?) -> CK_BBOOL {
+    var couldAccept = true
+    _ = entry("could_accept") { library throws(CKError) in
+        guard let pin else { throw CKError(CKR_ARGUMENTS_BAD) }
+        let secret = Secret(UnsafeRawBufferPointer(start: pin, count: strlen(pin)))
+        couldAccept = library.slots.contains { $0.token?.login.couldAccept(secret) == true }
+    }
+    return couldAccept ? 1 : 0
 }
 
 @c(kms_loading_get_placeholder)

@@ -7,8 +7,9 @@ internal import KMSSupport
 
 /// As `functionList`: constant, lent out for ever.
 private nonisolated(unsafe) var tasks = kms_tasks(
-    version: CK_VERSION(major: 1, minor: 3), begin: beginTask, prepare: prepareTasks, begin_nice: beginNiceTask,
-    cancel: cancelTask, hold: holdTasks, begin_in_slot: beginTaskInSlot, keep_ready: keepSlotsReady)
+    version: CK_VERSION(major: 1, minor: 4), begin: beginTask, prepare: prepareTasks, begin_nice: beginNiceTask,
+    cancel: cancelTask, hold: holdTasks, begin_in_slot: beginTaskInSlot, keep_ready: keepSlotsReady,
+    note_handshake: noteHandshake)
 
 extension FunctionTables {
     static var tasks: UnsafeMutablePointer<kms_tasks> { withUnsafeMutablePointer(to: &Cryptoki.tasks) { $0 } }
@@ -52,6 +53,9 @@ func keepSlotsReady() {
         }
     }
 }
+
+@c(kms_tasks_note_handshake)
+func noteHandshake() { task_note_handshake() }
 
 @c(kms_tasks_cancel)
 func cancelTask(argument: UnsafeMutableRawPointer?) -> CK_BBOOL { task_cancel(argument) ? 1 : 0 }

@@ -123,6 +123,7 @@ final class Library: Sendable {
         state.withLock { $0.settingsDigest = configuration.digest }
         var made: [Int: Slot] = [:]
         var hangs: [[String]: Locked<UInt64?>] = [:]
+        let owners = CredentialOwners()
         // A fallback is created before the slot that names it. The configuration has no cycle.
         func slot(at index: Int) throws(CKError) -> Slot {
             if let slot = made[index] { return slot }
@@ -135,7 +136,7 @@ final class Library: Sendable {
             // Slot IDs begin at 1: some hosts take 0 for «none».
             let new = try Slot(
                 id: CK_SLOT_ID(index + 1), settings: settings, log: configuration.log, context: context,
-                fallback: fallback?.token, lastHang: lastHang)
+                fallback: fallback?.token, lastHang: lastHang, owners: owners)
             made[index] = new
             return new
         }

@@ -81,13 +81,13 @@ extension Mechanism {
         _ cipher: @escaping @Sendable (MechanismRequest) throws(CKError) -> Cipher
     ) {
         let makeEncryption: MakeCiphering = { request, key throws(CKError) in
-            try RSACiphering(.encrypt, cipher(request), key)
+            let cipher = try cipher(request)
+            try key.requireReversal(of: cipher, by: [CKA_DECRYPT])
+            return try RSACiphering(.encrypt, cipher, key)
         }
         let makeDecryption: MakeCiphering = { request, key throws(CKError) in
             let cipher = try cipher(request)
-            if case .rsa(.oaep(let hash, let mgf), _) = cipher { try key.requireBinding(.oaep, [hash, mgf]) }
-            guard cipher.hasOneHash || key.hasRawOperation else { throw CKError(CKR_MECHANISM_PARAM_INVALID) }
-            if cipher.hasOneHash { try key.requirePossible(cipher) }
+            try key.requireDecryption(with: cipher)
             return try RSACiphering(.decrypt, cipher, key)
         }
         encrypt = Role(flag: CKF_ENCRYPT, needs: [], make: makeEncryption)

@@ -7,7 +7,7 @@ enum KeyUsage {
     struct Row {
         let attribute: CK_ATTRIBUTE_TYPE
         let operation: KeyOperation
-        /// Whether a key may do it that was made without a word about it.
+        /// Whether a key may do it if its template asks for no usage.
         let isDefault: Bool
     }
 
@@ -49,14 +49,28 @@ enum KeyUsage {
 }
 
 extension ObjectDraft {
+    /// Each usage of the key's type, and whether the key gets it. A template that asks for a usage gets no other.
+    var usages: [(row: KeyUsage.Row, isWanted: Bool)] {
+        let rows = subtype.map { KeyUsage.rows(objectClass, $0) } ?? []
+        let isSpecific = rows.contains { flag($0.attribute) == true }
+        return rows.map { ($0, flag($0.attribute) ?? ($0.isDefault && !isSpecific)) }
+    }
+
+    /// If only the other half of a pair asks for usages, this half gets their counterparts.
+    mutating func takeUsages(of other: ObjectDraft) {
+        guard !usages.contains(where: { flag($0.row.attribute) == true }) else { return }
+        let asked = other.usages.filter { other.flag($0.row.attribute) == true }.map(\.row.operation)
+        for (row, _) in usages where flag(row.attribute) == nil {
+            guard asked.contains(where: { $0.publicTwin == row.operation || $0 == row.operation.publicTwin }) else {
+                continue
+            }
+            self[row.attribute] = [CK_TRUE]
+        }
+    }
+
     /// The `key_ops` that the template asks for.
     var operations: KeyOperations {
-        var values = Set<KeyOperation>()
-        if let keyType = subtype {
-            for row in KeyUsage.rows(objectClass, keyType) where flag(row.attribute) ?? row.isDefault {
-                values.insert(row.operation)
-            }
-        }
+        var values = Set(usages.filter(\.isWanted).map(\.row.operation))
         switch objectClass {
         case CKO_PRIVATE_KEY, CKO_SECRET_KEY:
             if isExtractable { values.insert(.export) }

@@ -57,6 +57,10 @@ package final class Object: Sendable {
         let binding: AlgorithmBinding?
         /// As `KeyDescription.lastSeconds`.
         var lastSeconds: Int64?
+        /// As `KeyDescription.decryptionPaddings`.
+        var decryptionPaddings: [PaddingRule]?
+        /// The private key of an RSA public key; nil if the token has only the public key.
+        var privateHalf: CK_OBJECT_HANDLE?
     }
 
     package var isToken: Bool { session == nil }
@@ -67,9 +71,12 @@ package final class Object: Sendable {
     var title: String { label.isEmpty ? keyID.description : label }
 
     /// The same object under a session's roof: an alias of a key that stays where it is.
-    func with(handle: CK_OBJECT_HANDLE, session: CK_SESSION_HANDLE?, attributes: AttributeSet) -> Object {
+    func with(handle: CK_OBJECT_HANDLE, session: CK_SESSION_HANDLE?, attributes: AttributeSet, key: KeyFacts? = nil)
+        -> Object
+    {
         Object(
-            handle: handle, keyID: keyID, objectClass: objectClass, attributes: attributes, key: key, session: session,
+            handle: handle, keyID: keyID, objectClass: objectClass, attributes: attributes, key: key ?? self.key,
+            session: session,
             hasStoredID: hasStoredID, hasOwnLabel: hasOwnLabel, isRestricted: allowedMechanisms != nil,
             fingerprint: fingerprint)
     }
@@ -105,12 +112,14 @@ package struct ObjectSource {
 
     /// Handles are the same in every process that talks to this KMS through this slot: a forked child, or a host that
     /// initialises again, may go on with the ones it has. 62 bits of SHA-256 over slot, class and the KMS's own id.
+    /// The public key is included, because Transit gives a deleted key's id to the next key of that name.
     func handle(_ objectClass: CK_OBJECT_CLASS) throws(CryptoError) -> CK_OBJECT_HANDLE {
-        try ObjectSource.handle("\(slotID)/\(objectClass)/\(description.id.text)", context)
+        let name = "\(slotID)/\(objectClass)/\(description.id.text)"
+        return try ObjectSource.handle(Array(name.utf8) + (description.publicKey ?? []), context)
     }
 
-    static func handle(_ text: String, _ context: LibraryContext) throws(CryptoError) -> CK_OBJECT_HANDLE {
-        let hash = try Digest.hash(text.utf8, .sha256, in: context)
+    static func handle(_ bytes: [UInt8], _ context: LibraryContext) throws(CryptoError) -> CK_OBJECT_HANDLE {
+        let hash = try Digest.hash(bytes, .sha256, in: context)
         let handle = hash.prefix(8).reduce(CK_OBJECT_HANDLE(0)) { $0 << 8 | CK_OBJECT_HANDLE($1) } >> 2
         return max(1, handle)
     }
@@ -126,6 +135,15 @@ package struct ObjectSource {
     func object(
         _ objectClass: CK_OBJECT_CLASS, _ attributes: AttributeSet, key: Object.KeyFacts?, prefix: String = ""
     ) throws(CryptoError) -> Object {
+        let attributes = withStoredValues(attributes, prefix: prefix)
+        return Object(
+            handle: try handle(objectClass), keyID: description.id, objectClass: objectClass, attributes: attributes,
+            key: key, session: session, hasStoredID: description.attributes[prefix + "id"] != nil,
+            hasOwnLabel: description.attributes["label"].map { $0 != Array(description.name.utf8) } ?? false,
+            isRestricted: description.attributes[prefix + "allowed-mechanisms"] != nil, fingerprint: fingerprint)
+    }
+
+    func withStoredValues(_ attributes: AttributeSet, prefix: String) -> AttributeSet {
         var attributes = attributes
         // Most objects have none or two, so that nothing here walks the whole table for each of ten thousand keys.
         let isShared = prefix.isEmpty ? { _ in true } : { ObjectSource.sharedNames.contains($0) }
@@ -135,11 +153,7 @@ package struct ObjectSource {
                 attributes.override(String(name.dropFirst(prefix.count)), value)
             }
         }
-        return Object(
-            handle: try handle(objectClass), keyID: description.id, objectClass: objectClass, attributes: attributes,
-            key: key, session: session, hasStoredID: description.attributes[prefix + "id"] != nil,
-            hasOwnLabel: description.attributes["label"].map { $0 != Array(description.name.utf8) } ?? false,
-            isRestricted: description.attributes[prefix + "allowed-mechanisms"] != nil, fingerprint: fingerprint)
+        return attributes
     }
 
     /// What both faces of a key pair have in common unless the public one has its own.

@@ -35,7 +35,7 @@ extension AttributeSet {
         set(CKA_PRIVATE, isPrivate)
         set(CKA_MODIFIABLE, isManageable && (source.session != nil || source.description.isChangeable))
         set(CKA_COPYABLE, true)
-        set(CKA_DESTROYABLE, isManageable)
+        set(CKA_DESTROYABLE, isManageable && !source.description.isProtected)
         set(CKA_LABEL, source.description.label)
         let id = source.description.id
         set(CKA_UNIQUE_ID, "\(id.text.prefix(id.kind == .stored ? .max : 64))/\(objectClass)".utf8)
@@ -84,6 +84,20 @@ extension AttributeSet {
         set(CKA_DECAPSULATE, false)
         set(CKA_PUBLIC_KEY_INFO, subjectPublicKeyInfo)
         setSecrecyAttributes(source)
+    }
+
+    /// Section 4.10, secret keys.
+    mutating func setSecretKeyAttributes(_ source: ObjectSource) {
+        let operations = source.description.operations
+        setSecrecyAttributes(source)
+        set(CKA_DERIVE, operations.contains(.deriveKey))
+        set(CKA_ENCRYPT, operations.contains(.encrypt))
+        set(CKA_DECRYPT, operations.contains(.decrypt))
+        set(CKA_SIGN, operations.contains(.macGenerate))
+        set(CKA_VERIFY, operations.contains(.macVerify))
+        set(CKA_WRAP, operations.contains(.wrapKey))
+        set(CKA_UNWRAP, operations.contains(.unwrapKey))
+        set(CKA_TRUSTED, false)
     }
 
     /// What sections 4.9 and 4.10 say of the secrecy of private and secret keys.

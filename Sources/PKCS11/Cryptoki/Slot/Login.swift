@@ -1,7 +1,7 @@
 package import CPKCS11
 internal import Glibc
 package import KMSBackend
-internal import KMSClient
+package import KMSClient
 internal import KMSModel
 package import KMSSupport
 package import OpenSSLCrypto
@@ -26,7 +26,7 @@ package final class Login: Sendable {
     private let configuredReference: Secret?
     /// Why the slot has no credential.
     private let missing: String?
-    private let endpoints: [String]
+    private let owners: CredentialOwners
     private let context: LibraryContext
     private let state = Locked(State())
     /// Asked by each call with a key. Changed together with `state` only.
@@ -63,12 +63,12 @@ package final class Login: Sendable {
     ///   - reference: `file:…` or `env:…`, where that came from.
     package init(
         backend: any Backend, configured: Secret?, reference: String? = nil, missing: String? = nil,
-        endpoints: [String] = [], context: LibraryContext
+        endpoints: [String] = [], owners: CredentialOwners = CredentialOwners(), context: LibraryContext
     ) {
-        self.endpoints = endpoints
+        self.owners = owners
         self.missing = missing
         self.backend = backend
-        credential = RenewedCredential(backend)
+        credential = RenewedCredential(backend, at: endpoints)
         latestConfigured = Locked(configured)
         configuredReference = reference.map { Secret($0) }
         self.context = context
@@ -158,6 +158,13 @@ package final class Login: Sendable {
             if isFirst { return isFresh }
         }
         throw CKError(CKR_USER_ALREADY_LOGGED_IN)
+    }
+
+    /// Whether this PIN may be meant for this slot, by its form. It sends no request.
+    func couldAccept(_ pin: Secret) -> Bool {
+        guard !pin.withBytes(Self.selectsConfigured) else { return true }
+        guard let named = try? credential.resolve(pin) else { return CredentialSource.isReference(pin) }
+        return (try? backend.checkForm(of: named)) != nil
     }
 
     /// The PIN once more, of the user who is logged in. Needs no network.
@@ -261,13 +268,10 @@ package final class Login: Sendable {
         let named: Secret
         do throws(CredentialError) {
             named = try credential.resolve(pin)
+            try owners.check(named, for: credential)
         } catch {
             Log.error("C_Login: \(error.description)")
             throw CKError(CKR_PIN_INCORRECT)
-        }
-        let environment: (String) -> String? = { name in getenv(name).map { String(cString: $0) } }
-        if let warning = PINMistakes.otherEndpoint(inFileOf: pin, than: endpoints, environment: environment) {
-            Log.warning("C_Login: \(warning)")
         }
         try accept(named, from: CredentialSource.isReference(pin) ? pin : nil, pin: pin, deadline: deadline)
         return true

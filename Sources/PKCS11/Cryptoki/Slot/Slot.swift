@@ -20,8 +20,7 @@ struct Slot: Sendable {
     /// - Throws: CKR_GENERAL_ERROR for a configuration that cannot work, after a line in the log.
     init(
         id: CK_SLOT_ID, settings: Configuration.Slot, log: LogSettings, context: LibraryContext,
-        fallback target: Token?,
-        lastHang: Locked<UInt64?>
+        fallback target: Token?, lastHang: Locked<UInt64?>, owners: CredentialOwners
     ) throws(CKError) {
         self.id = id
         label = settings.label
@@ -42,7 +41,7 @@ struct Slot: Sendable {
         }
         token = Token(
             slotID: id, settings: settings, endpoint: endpoint, backend: connection.backend, context: context,
-            fallback: fallback, transport: connection.transport, lastHang: lastHang)
+            fallback: fallback, transport: connection.transport, lastHang: lastHang, owners: owners)
     }
 
     var info: CK_SLOT_INFO {

@@ -150,7 +150,8 @@ extension Token {
         let label = changed.value(CKA_LABEL) ?? []
         specification.attributes["label"] = nil
         let objects = try persist(
-            "C_CopyObject", label, specification, classes: [object.objectClass], purpose: .management
+            "C_CopyObject", label, specification, faces: [WantedFlags(object.objectClass, like: changed)],
+            purpose: .management
         ) { (backend, specification, deadline) throws(BackendError) in
             if object.objectClass == CKO_PUBLIC_KEY, let info = object.attributes.value(CKA_PUBLIC_KEY_INFO) {
                 // A copy of the security object would be a second private key.
@@ -209,7 +210,7 @@ extension Token {
     /// Handles of views: unlike those of keys they mean nothing to another process.
     private func randomHandle() throws(CKError) -> CK_OBJECT_HANDLE {
         do throws(CryptoError) {
-            return try ObjectSource.handle(Hex.text(try Random.bytes(16, in: context)), context)
+            return try ObjectSource.handle(try Random.bytes(16, in: context), context)
         } catch {
             throw CKError(CKR_DEVICE_ERROR)
         }

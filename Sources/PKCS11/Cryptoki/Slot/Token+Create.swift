@@ -113,19 +113,25 @@ extension Token {
         }
         if backend.capabilities.contains(.fixedAlgorithms) { try AlgorithmChoice.apply(drafts, to: &specification) }
         return try persist(
-            function, label, specification, classes: drafts.map(\.objectClass), purpose: purpose, using: mechanism, body
+            function, label, specification, faces: drafts.map(WantedFlags.init), purpose: purpose, using: mechanism,
+            body
         )
     }
 
     /// Makes a security object of the token.
     func persist(
-        _ function: String, _ label: [UInt8], _ specification: KeySpecification, classes: [CK_OBJECT_CLASS],
+        _ function: String, _ label: [UInt8], _ specification: KeySpecification, faces: [WantedFlags],
         purpose: Purpose = .creation, using mechanism: CK_MECHANISM_TYPE? = nil,
         _ body: (any Backend, KeySpecification, Deadline) throws(BackendError) -> KeyDescription
     ) throws(CKError) -> [Object] {
         var specification = specification
+        let classes = faces.map(\.objectClass)
         specification.isPublicOnly = classes == [CKO_PUBLIC_KEY]
+        specification.isDestroyable = specification.attributes["destroyable"] != Array("false".utf8)
         let what = "\(function) \"\(String(decoding: label, as: UTF8.self))\""
+        if classes.contains(where: [CKO_PRIVATE_KEY, CKO_SECRET_KEY].contains) {
+            try keep(faces, in: &specification, what)
+        }
         let description = try perform(what, purpose, on: nil, using: mechanism) {
             (backend, deadline) throws(BackendError) in
             try named(label, &specification) { specification throws(BackendError) in

@@ -31,11 +31,13 @@ extension Token {
         by owner: ObjectOwner
     ) throws(CKError) -> (publicKey: CK_OBJECT_HANDLE, privateKey: CK_OBJECT_HANDLE) {
         let (mechanism, role) = try generation(request, CKF_GENERATE_KEY_PAIR)
-        let publicDraft = try draft(
+        var publicDraft = try draft(
             publicTemplate, .generate, class: CKO_PUBLIC_KEY, subtype: mechanism.keyTypes.first, by: owner)
         var privateDraft = try draft(
             privateTemplate, .generate, class: CKO_PRIVATE_KEY, subtype: mechanism.keyTypes.first, by: owner)
         for type in [CKA_LABEL, CKA_ID] where privateDraft[type] == nil { privateDraft[type] = publicDraft[type] }
+        privateDraft.takeUsages(of: publicDraft)
+        publicDraft.takeUsages(of: privateDraft)
 
         var specification = try role.make(request, publicDraft)
         specification.operations = KeyOperations(
@@ -87,6 +89,11 @@ extension Token {
         let made = try make("C_GenerateKeyPair", [draft], specification, by: owner, on: .local) {
             (backend, specification, deadline) throws(BackendError) in
             try backend.importKey(specification, value: Secret(info), deadline: deadline)
+        }
+        if let half = made.first, !half.isToken, var facts = half.key {
+            facts.privateHalf = object.handle
+            sessionObjects.insert(
+                half.with(handle: half.handle, session: half.session, attributes: half.attributes, key: facts))
         }
         return try handle(of: CKO_PUBLIC_KEY, in: made)
     }

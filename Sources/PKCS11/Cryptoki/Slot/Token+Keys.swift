@@ -24,6 +24,7 @@ extension Token {
         }
         try row.mechanism.check(facts)
         try object.requireUsage(usage, row.mechanism.type)
+        if usage == CKA_ENCRYPT { try object.requireReversal(by: [CKA_DECRYPT]) }
         return KeyInUse(object: object, facts: facts, token: self, mechanism: row.mechanism.type)
     }
 

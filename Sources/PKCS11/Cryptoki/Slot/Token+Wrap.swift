@@ -20,6 +20,9 @@ extension Token {
             mechanism, facts, wrapping, CKA_WRAP, type: CKR_WRAPPING_KEY_TYPE_INCONSISTENT,
             size: CKR_WRAPPING_KEY_SIZE_RANGE)
         let cipher = try role.make(request)
+        try wrapping.requireReversal(by: [CKA_UNWRAP, CKA_DECRYPT])
+        try KeyInUse(object: wrapping, facts: facts, token: self, mechanism: mechanism.type)
+            .requireReversal(of: cipher, by: [CKA_UNWRAP, CKA_DECRYPT])
         let subject = try wrappable(handle, by: cipher)
         guard WrappedLength.fits(subject, cipher, facts) else { throw CKError(CKR_KEY_SIZE_RANGE) }
         _ = try output.fill(bound: WrappedLength.bound(subject, cipher, facts)) { () throws(CKError) in

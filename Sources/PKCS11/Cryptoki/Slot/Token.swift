@@ -33,6 +33,8 @@ package final class Token: Sendable {
     let fallback: Fallback?
     let notices: Notices = Notices()
     let pairs: Locked<PairHistory> = Locked(PairHistory())
+    /// The keys that searches have found by a label that they no longer have.
+    let usedVersions: Locked<[KeyID: (label: String, key: KeyDescription)]> = Locked([:])
     private let listsAllKeyTypes: Bool
     let keyLoader = KeyLoader()
     let keeper: ReadinessKeeper
@@ -49,7 +51,8 @@ package final class Token: Sendable {
     package init(
         slotID: CK_SLOT_ID, settings: Configuration.Slot, endpoint: String, backend: any Backend,
         context: LibraryContext, fallback: Fallback? = nil, transport: (any HTTPTransport)? = nil,
-        lastHang: Locked<UInt64?> = Locked(nil), now: @escaping @Sendable () -> UInt64 = { Deadline.now }
+        lastHang: Locked<UInt64?> = Locked(nil), owners: CredentialOwners = CredentialOwners(),
+        now: @escaping @Sendable () -> UInt64 = { Deadline.now }
     ) {
         self.slotID = slotID
         label = settings.label
@@ -73,7 +76,8 @@ package final class Token: Sendable {
         login = Login(
             backend: backend, configured: settings.credential, reference: settings.apiKeyReference,
             missing: settings.missingCredential.map { "\($0.cause). \($0.remedy)" },
-            endpoints: settings.endpoints, context: context)
+            endpoints: settings.endpoints, owners: owners, context: context)
+        owners.add(settings, login.credential)
         store = ObjectStore(
             slotID: slotID, backend: backend, settings: settings, context: context, timeouts: timeouts, now: now)
         givenCertificates = GivenCertificates(settings.certificates, slotID: slotID, context: context)
@@ -149,7 +153,7 @@ package final class Token: Sendable {
             if try login.canRead(deadline: deadline) {
                 // A host that reads its configuration again searches without naming anything, and need not log in again.
                 if case .everything = SearchScope(template), login.credential.follow(deadline) { store.invalidate() }
-                found = try store.find(template, login: login)
+                found = try findInAnyVersion(template)
                 found = sharedLabels.ordered(found, hasLabel: template.label != nil)
                 if template.value(CKA_ID) != nil { found = oneOfEachKey(found) }
                 if let value = template.value(CKA_VALUE) { found += try data(value, template) }

@@ -24,8 +24,18 @@ extension KeyFile {
         return chain + rest
     }
 
-    /// All certificates as PEM, for libraries that take only text.
-    package func certificateText() throws(CryptoError) -> [UInt8] { try KeyFile.text(of: certificates) }
+    /// All certificates as PEM, with their trust settings.
+    package func trustStoreText() throws(CryptoError) -> [UInt8] {
+        var text: [UInt8] = []
+        for der in certificates {
+            let label = trustSettings[der] == nil ? "CERTIFICATE" : "TRUSTED CERTIFICATE"
+            let pem = try (trustSettings[der] ?? der).withBytes { bytes throws(CryptoError) in
+                try PEM.text(label, bytes)
+            }
+            pem.withBytes { text.append(contentsOf: $0) }
+        }
+        return text
+    }
 
     /// - Parameter certificates: DER.
     package static func text(of certificates: [[UInt8]]) throws(CryptoError) -> [UInt8] {

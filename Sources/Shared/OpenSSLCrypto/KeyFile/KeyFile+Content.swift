@@ -8,6 +8,7 @@ extension KeyFile {
     mutating func add(_ der: Secret, label: String = "", in context: LibraryContext) -> Bool {
         if let certificate = KeyFile.certificate(der, label: label, in: context) {
             certificates.append(certificate)
+            if certificate.count < der.count { trustSettings[certificate] = der.withBytes { Array($0) } }
         } else if KeyFile.isEncryptedKey(der, in: context) {
             locked.append(.key(der))
         } else if PKCS12File.isOne(der, in: context) {
@@ -27,7 +28,7 @@ extension KeyFile {
         return true
     }
 
-    /// A `TRUSTED CERTIFICATE` has openssl's notes behind the certificate, which nobody else knows.
+    /// A `TRUSTED CERTIFICATE` has OpenSSL's trust settings behind the certificate.
     private static func certificate(_ der: Secret, label: String, in context: LibraryContext) -> [UInt8]? {
         if label == PEM_STRING_X509, context.parsedCertificates != nil {
             let bytes = der.withBytes { Array($0) }

@@ -30,7 +30,7 @@ extension KeyFile {
         _ bytes: Secret, in context: LibraryContext, if isLacking: (KeyFile) -> Bool
     ) throws(KeyFileError) -> KeyFile {
         var file = try KeyFile(bytes, in: context)
-        if isLacking(file), file.isLocked { try? file.unlock(noPassphrase, in: context) }
+        if isLacking(file), file.isLocked { try file.tryUnlocking(noPassphrase, in: context) }
         return file
     }
 

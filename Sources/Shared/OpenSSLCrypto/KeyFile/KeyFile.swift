@@ -10,6 +10,8 @@ package struct KeyFile: Sendable {
     package internal(set) var publicKeys: [[UInt8]] = []
     /// Each the DER of one X.509 certificate, in the order of the file.
     package internal(set) var certificates: [[UInt8]] = []
+    /// The content of each `TRUSTED CERTIFICATE` block, by its certificate. It says what the CA is trusted for.
+    var trustSettings: [[UInt8]: [UInt8]] = [:]
     /// Subjects of certificate requests.
     package internal(set) var requests: [String] = []
     /// Labels of what else there is, for example `EC PARAMETERS`.

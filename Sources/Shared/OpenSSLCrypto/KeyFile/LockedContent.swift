@@ -11,16 +11,28 @@ enum LockedContent: Sendable {
 
     /// Passphrases that may be right. What checks them takes time on purpose, so of a PKCS #12 file it is only the one, and
     /// that is found before a cipher is needed.
-    func candidates(_ passphrases: [Secret?], in context: LibraryContext) -> [Secret?] {
+    func candidates(_ passphrases: [Secret?], in context: LibraryContext) throws(KeyFileError) -> [Secret?] {
         guard case .pkcs12(let der) = self else { return passphrases }
-        return PKCS12File.candidates(passphrases, of: der, in: context)
+        let budget = IterationBudget()
+        let found = PKCS12File.candidates(passphrases, of: der, budget, in: context)
+        guard !budget.isExceeded else { throw IterationBudget.error }
+        return found
     }
 
     /// nil: the passphrase is another, or the context lacks a cipher.
-    func open(_ passphrase: Secret?, in context: LibraryContext) -> KeyFile? {
+    func open(_ passphrases: [Secret?], in context: LibraryContext) throws(KeyFileError) -> KeyFile? {
+        for passphrase in passphrases {
+            let budget = IterationBudget()
+            if let found = open(passphrase, budget, in: context) { return found }
+            guard !budget.isExceeded else { throw IterationBudget.error }
+        }
+        return nil
+    }
+
+    private func open(_ passphrase: Secret?, _ budget: IterationBudget, in context: LibraryContext) -> KeyFile? {
         switch self {
-        case .pkcs12(let der): return PKCS12File.open(der, passphrase, in: context)
-        case .key(let der): return LockedContent.file(decrypted(der, passphrase, in: context), in: context)
+        case .pkcs12(let der): return PKCS12File.open(der, passphrase, budget, in: context)
+        case .key(let der): return LockedContent.file(decrypted(der, passphrase, budget, in: context), in: context)
         case .traditionalKey(let text):
             guard let passphrase else { return nil }
             let block = PEMText.Block(label: "", text: text)
@@ -35,10 +47,13 @@ enum LockedContent: Sendable {
         return file
     }
 
-    private func decrypted(_ der: Secret, _ passphrase: Secret?, in context: LibraryContext) -> Secret? {
+    private func decrypted(_ der: Secret, _ passphrase: Secret?, _ budget: IterationBudget, in context: LibraryContext)
+        -> Secret?
+    {
         ParsedDER.with(der, in: context, { d2i_X509_SIG(nil, $0, $1) }, free: { X509_SIG_free($0) }) { key in
             PassphraseText.with(passphrase) { text, length in
-                guard let info = PKCS8_decrypt_ex(key, text, length, context.pointer, nil) else { return nil }
+                guard budget.spend(onKey: key), let info = PKCS8_decrypt_ex(key, text, length, context.pointer, nil)
+                else { return nil }
                 defer { PKCS8_PRIV_KEY_INFO_free(info) }
                 return KeyFile.der(info)
             }
@@ -70,7 +85,16 @@ extension KeyFile {
 
     /// Whether the file's own check proves all of these wrong. Only a PKCS #12 file has one.
     package func rejects(_ passphrases: [Secret?], in context: LibraryContext) -> Bool {
-        locked.contains { $0.candidates(passphrases, in: context).isEmpty }
+        locked.contains { (try? $0.candidates(passphrases, in: context))?.isEmpty == true }
+    }
+
+    /// Like `unlock`, but a wrong passphrase is no error, and leaves the file locked.
+    package mutating func tryUnlocking(_ passphrases: [Secret?], in context: LibraryContext) throws(KeyFileError) {
+        do {
+            try unlock(passphrases, in: context)
+        } catch {
+            guard error == .locked else { throw error }
+        }
     }
 
     /// Opens what is locked.
@@ -85,11 +109,11 @@ extension KeyFile {
         var closed: [LockedContent] = []
         var old: LibraryContext?
         for content in locked {
-            let candidates = content.candidates(passphrases, in: context)
-            var found = candidates.lazy.compactMap { content.open($0, in: context) }.first
+            let candidates = try content.candidates(passphrases, in: context)
+            var found = try content.open(candidates, in: context)
             if found == nil, allowsOldCiphers, !candidates.isEmpty {
                 old = old ?? context.withOldCiphers()
-                found = old.flatMap { old in candidates.lazy.compactMap { content.open($0, in: old) }.first }
+                if let old { found = try content.open(candidates, in: old) }
                 if found != nil { hadWeakEncryption = true }
             }
             guard let found else {

@@ -65,6 +65,10 @@ bool task_has_been_cancelled(void *task);
 /* Whether the caller is a task that the program has started, and waits for. */
 bool task_is_foreground(void);
 
+/* Marks the calling task, if the caller is one, as the signature of a TLS handshake. */
+void task_note_handshake(void);
+bool task_is_handshake(void);
+
 /* The niceness of the calling task. */
 unsigned task_niceness(void);
 

@@ -59,7 +59,7 @@ extension OtherKMS: KeyManager {
             throw CommandFailure(.refused, "this KMS cannot rotate a disabled key", remedy: "Enable it first.")
         }
         let new = Sobject(try administer { try $0.rotate(wholeKey: try wholeKey(name), deadline: deadline) })
-        guard let old, old.hasProgramsNames else { return new }
+        guard let old else { return new }
         let objects = SlotObjects(backend, of: slot, keys: SlotKeys(backend, of: slot), context: try ToolContext.get())
         do {
             try perform { try objects.moveLabel(from: old.keyID, to: new.keyID, deadline: deadline) }
@@ -68,12 +68,23 @@ extension OtherKMS: KeyManager {
             failure.remedy = "Select the new version by the label \"\(name)\"."
             throw failure
         }
+        guard old.hasProgramsNames else { return new }
         let stored = try existing(name)?.customMetadata?[PKCS11Metadata.label].flatMap(PercentCoding.decode)
         let label = stored.map { String(decoding: $0, as: UTF8.self) } ?? name
         Output.note(
             "an ID that a program gave the key stays with the old version; select the new version by the label \"\(label)\""
         )
         return new
+    }
+
+    package func add(_ operations: KeyOperations, to key: Sobject) throws -> Sobject {
+        guard !operations.contains(.appManageable) else {
+            throw CommandFailure(
+                .input, "--manageable requires Fortanix DSM or kmsd, but the configured backend is \"\(slot.backend)\"",
+                remedy: "Omit it. This KMS's policies decide who can change a key.")
+        }
+        try administer { try $0.add(operations, to: key.keyID, deadline: deadline) }
+        return Sobject(try perform { try backend.describe(key.keyID, deadline: deadline) })
     }
 
     package func plans(for change: KeyChange, keys names: [String], allVersions: Bool) throws -> [KeyChangePlan] {

@@ -12,21 +12,22 @@ package enum APIKey {
     ///     pipe, and `-` for standard input.
     ///   - slot: whose credential it is; another KMS than Fortanix's has credentials of another form.
     package static func file(_ path: String, for slot: Configuration.Slot = Configuration.Slot()) throws -> Secret {
-        let key = try credential(inFile: path)
+        let key = try credential(inFile: path, for: slot.endpoints)
         return slot.hasFortanixAPI ? try checked(key, origin: path) : key
     }
 
     /// The credential of any kind of KMS, from a file that kmsctl has written.
-    package static func credential(inFile path: String) throws -> Secret {
+    package static func credential(inFile path: String, for endpoints: [String] = []) throws -> Secret {
         var status = stat()
         let isFile = path != "-" && stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
         // The module has absolute paths only, and takes two slashes at the beginning for a host.
         let absolute = "/" + Target.absolute(path).drop { $0 == "/" }
         do {
             return isFile
-                ? try CredentialSource.resolve("file:" + absolute, environment: Environment.value)
+                ? try CredentialSource.resolve("file:" + absolute, for: endpoints, environment: Environment.value)
                 : try CredentialSource.credential(
-                    in: try SecretInput.content(path, what: "the API key"), of: path, environment: Environment.value)
+                    in: try SecretInput.content(path, what: "the API key"), of: path, for: endpoints,
+                    environment: Environment.value)
         } catch let error as CredentialError {
             throw CommandFailure(
                 .input, error.description,
@@ -36,10 +37,11 @@ package enum APIKey {
     }
 
     /// - Parameter text: the value of FORTANIX_API_KEY as the module understands it, `file:` and `env:` included.
-    package static func variable(_ text: String) throws -> Secret {
+    package static func variable(_ text: String, for endpoints: [String]) throws -> Secret {
         do {
             return try checked(
-                try CredentialSource.resolve(text, environment: Environment.value), origin: "FORTANIX_API_KEY")
+                try CredentialSource.resolve(text, for: endpoints, environment: Environment.value),
+                origin: "FORTANIX_API_KEY")
         } catch let error as CredentialError {
             throw CommandFailure(.input, "FORTANIX_API_KEY: \(error.description)")
         }
@@ -52,10 +54,11 @@ package enum APIKey {
     }
 
     /// As somebody types it: the key itself, `file:PATH` or `env:NAME`.
-    package static func argument(_ typed: Secret) throws -> Secret {
+    package static func argument(_ typed: Secret, for endpoints: [String]) throws -> Secret {
         do {
             return try checked(
-                try CredentialSource.resolve(typed, environment: Environment.value), origin: "the supplied value")
+                try CredentialSource.resolve(typed, for: endpoints, environment: Environment.value),
+                origin: "the supplied value")
         } catch let error as CredentialError {
             throw CommandFailure(.input, "the API key: \(error.description)")
         }

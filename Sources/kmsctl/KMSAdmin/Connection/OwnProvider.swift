@@ -108,7 +108,7 @@ package struct OwnProvider {
     }
 
     /// What it logs in with at the first slot; nil: CLOUDHSM_PIN is not set, or OpenSSL does not know this provider.
-    package static func credential() throws -> Secret? {
+    package static func credential(for endpoints: [String]) throws -> Secret? {
         guard let pin = Environment.value("CLOUDHSM_PIN"), pin != CredentialSource.configuredPIN,
             configured != nil || !links(in: .engine).isEmpty || !links(in: .provider).isEmpty
         else { return nil }
@@ -118,7 +118,7 @@ package struct OwnProvider {
                 remedy: "Set it to an app's API key, or to file:/path to read the credential from a file.")
         }
         do {
-            return try CredentialSource.resolve(pin, environment: Environment.value)
+            return try CredentialSource.resolve(pin, for: endpoints, environment: Environment.value)
         } catch {
             throw CommandFailure(.input, "CLOUDHSM_PIN: \(error.description)", remedy: "Correct it, or unset it.")
         }

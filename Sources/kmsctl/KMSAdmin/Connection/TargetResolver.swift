@@ -37,7 +37,7 @@ package struct TargetResolver {
             }
         var slots: [Configuration.Slot]
         do {
-            let configuration = try Self.load(.nothing, for: need)
+            let configuration = try Self.load(.nothing)
             slots = configuration.slots
             if case .diagnosis = need {} else { configuration.warnings.forEach(Output.noteOnce) }
         } catch {
@@ -82,29 +82,20 @@ package struct TargetResolver {
         return slots[0].hasFortanixAPI && slots[0].endpoints.isEmpty && (try? session.get()) == nil
     }
 
-    private static func load(
-        _ secrets: Configuration.Secrets, for need: Need
-    ) throws(ConfigurationError) -> Configuration {
-        var ignored: [String] = []
-        if case .module = need, shellNamesConfiguredNode { ignored = Configuration.Slot.clusterVariables }
-        return try load(secrets, ignoring: ignored)
+    private static func load(_ secrets: Configuration.Secrets) throws(ConfigurationError) -> Configuration {
+        try Configuration.load(reading: secrets, in: try? ToolContext.get(), environment: Environment.value)
     }
 
-    private static func load(
-        _ secrets: Configuration.Secrets, ignoring variables: [String]
-    ) throws(ConfigurationError) -> Configuration {
-        try Configuration.load(reading: secrets, in: try? ToolContext.get()) {
-            variables.contains($0) ? nil : Environment.value($0)
-        }
-    }
-
-    /// An administrator's shell names one node of the cluster, while NGINX and the timers use all configured nodes.
+    /// Whether the administrator's variables name a node that the file lists for the first slot.
     private static var shellNamesConfiguredNode: Bool {
         let variables = Configuration.Slot.clusterVariables
-        guard let address = variables.compactMap(Environment.value).first, let node = try? url(address),
-            let slot = try? load(.nothing, ignoring: variables).slots.first
-        else { return false }
-        return slot.endpoints.contains(node.text)
+        let file = try? Configuration.load(reading: .nothing, in: try? ToolContext.get()) {
+            variables.contains($0) ? nil : Environment.value($0)
+        }
+        guard let address = variables.compactMap(Environment.value).first, let node = try? url(address) else {
+            return false
+        }
+        return file?.slots.first?.endpoints.contains(node.text) == true
     }
 
     /// Whether a configuration that cannot be loaded has settings without which a command would trust more servers.
@@ -149,7 +140,10 @@ package struct TargetResolver {
         target.isAdministrator = identity == .tokenInSlot || choice.index >= configuredSlotCount
         guard identity != .tokenInSlot else { return target }
         let ignoresVariables = slots.count > configuredSlotCount && named == nil && options.endpoint == nil
-        if ignoresVariables, slot.group == nil, need.managesFleet, !options.json, let label = slots.last?.label {
+        let mayMeanCluster =
+            slot.group == nil
+            ? need.managesFleet : !slot.endpoints.contains(where: (slots.last?.endpoints ?? []).contains)
+        if ignoresVariables, mayMeanCluster, !options.json, let label = slots.last?.label {
             Output.noteOnce(
                 "this command uses \(endpoint). For the cluster of BAO_ADDR or VAULT_ADDR, add --slot \(label)")
         }
@@ -341,7 +335,9 @@ package struct TargetResolver {
             slot = try withSecrets(.all(ofSlot: choice.index), choice)
             if !isDiagnosis { slot.warnings.forEach(Output.noteOnce) }
             let readsPIN = isDiagnosis || (isModule && slot.credential == nil)
-            if readsPIN, choice.index == 0, let pin = try OwnProvider.credential() { slot.apiKey = pin }
+            if readsPIN, choice.index == 0, let pin = try OwnProvider.credential(for: slot.endpoints) {
+                slot.apiKey = pin
+            }
             let own = try isDiagnosis || !slot.hasFortanixAPI ? slot.credential : APIKey.of(slot)
             if let own { return .app(own) }
         } else if choice.isOwnKMS, slot.hasClientCertificate {
@@ -371,7 +367,8 @@ package struct TargetResolver {
         case (.nobody, .session): try .missing(noCredential(for: choice))
         case (.givenKey, .apiKey(let key)): .app(key)
         case (.givenKey, _): try options.apiKeyFile.map { .app(try APIKey.file($0, for: choice.slot)) }
-        case (.keyVariable, _): try keyVariable(for: choice).map { .app(try APIKey.variable($0)) }
+        case (.keyVariable, _):
+            try keyVariable(for: choice).map { .app(try APIKey.variable($0, for: choice.slot.endpoints)) }
         case (.login, _): login(at: choice.slot).map { .user($0) }
         case (.tokenInSlot, _): try Self.loadAdministrator(.everything)?.apiKey.map { .app($0) }
         case (.token, _), (.slot, _), (.renewer, _), (.nobody, _): nil
@@ -409,7 +406,7 @@ package struct TargetResolver {
         let current: [Configuration.Slot]
         do throws(ConfigurationError) {
             if choice.index < configuredSlotCount {
-                current = try Self.load(secrets, for: need).slots
+                current = try Self.load(secrets).slots
             } else {
                 let own = try Self.loadAdministrator(
                     secrets == .all(ofSlot: choice.index) ? .everything : .clientCertificate(ofSlot: 0))

@@ -52,11 +52,27 @@ extension AdminClient: KeyManager {
         return try rekey(old, RekeyRequest(object: request), doing: "rotating \"\(name)\"")
     }
 
+    package func add(_ operations: KeyOperations, to key: Sobject) throws -> Sobject {
+        var request = SobjectRequest()
+        request.keyOps = KeyOperations(key.keyOps.values.union(operations.values))
+        // kmsctl's signing keys have the API's default policy, which would allow only OAEP.
+        if !key.keyOps.contains(.decrypt), !key.keyOps.contains(.unwrapKey) {
+            var wanted = request
+            wanted.objType = key.objType
+            request.rsa = Self.rules(for: wanted)
+        }
+        return try send(.patch, path(of: key), body: request, doing: "updating \"\(key.name ?? "")\"", as: Sobject.self)
+    }
+
     /// Creates an object under the name of `old`, which the KMS renames.
     func rekey(_ old: Sobject, _ request: RekeyRequest, doing: String) throws -> Sobject {
         try requireManageable(old)
         var request = request
         (request.object.name, request.object.objType) = (old.name, old.objType)
+        // By default, DSM copies the ID to the new key.
+        if request.object.customMetadata == nil, old.metadataWithoutID != old.customMetadata {
+            request.object.customMetadata = old.metadataWithoutID
+        }
         return try send(.post, "/crypto/v1/keys/rekey", body: request, doing: doing, as: Sobject.self)
     }
 
@@ -64,9 +80,7 @@ extension AdminClient: KeyManager {
         guard case .app = identity, !object.keyOps.contains(.appManageable) else { return }
         throw CommandFailure(
             .refused, "apps cannot replace \"\(object.name ?? "")\", because it lacks APPMANAGEABLE",
-            remedy: object.objType == .certificate
-                ? "As a user, delete it with `kmsctl key delete`, and import it again with --manageable."
-                : "Rotate it as a user, or use a key that was created with --manageable.")
+            remedy: "As a user, run `kmsctl key update \((object.name ?? "").shellWord) --manageable`.")
     }
 
     package func sign(_ input: [UInt8], with algorithm: SigningAlgorithm, key: Sobject) throws -> [UInt8] {

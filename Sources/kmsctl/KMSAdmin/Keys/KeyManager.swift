@@ -76,6 +76,9 @@ package protocol KeyManager: AnyObject, RenewerDirectory, ServerDirectory {
     /// Generates a key that takes over the name. The old key stays usable.
     func rotate(key name: String) throws -> Sobject
 
+    /// Lets one version of a key, or a certificate, do more than before.
+    func add(_ operations: KeyOperations, to key: Sobject) throws -> Sobject
+
     /// Like `rotate`, but the new key is not exportable, if the KMS decides that for each version.
     func rotateWithoutExport(key name: String) throws -> Sobject
 

@@ -1,6 +1,7 @@
 import CProcess
 import Glibc
 import KMSAdmin
+import KMSClient
 import KMSSupport
 
 /// As whom an agent acts: the API key of a file, of FORTANIX_API_KEY or of the terminal, or the user who logged in.
@@ -17,7 +18,7 @@ package struct AgentCredential {
         guard case .missing = target.credential, target.slot.hasFortanixAPI, isatty(STDIN_FILENO) == 1,
             let typed = Terminal.askSecret("API key: "), !typed.isEmpty
         else { return try target.connect(options) }
-        let typedKey = try APIKey.argument(typed)
+        let typedKey = try APIKey.argument(typed, for: target.slot.endpoints)
         let client = try options.target(for: .apiKey(typedKey)).connect(options)
         key = typedKey
         return client

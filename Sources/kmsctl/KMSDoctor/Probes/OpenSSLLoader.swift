@@ -141,7 +141,7 @@ struct OpenSSLLoader {
         }
         guard CredentialSource.isReference(text) else { return nil }
         do throws(CredentialError) {
-            _ = try CredentialSource.resolve(text, environment: Environment.value)
+            _ = try CredentialSource.resolve(text, for: [], environment: Environment.value)
             return nil
         } catch {
             return error.isPermission ? nil : ("the PIN is unusable: \(error.description)", remedy)

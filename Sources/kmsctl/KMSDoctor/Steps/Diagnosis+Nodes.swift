@@ -48,7 +48,7 @@ extension Diagnosis {
     private mutating func compare(_ first: Node, _ other: Node, of settings: Configuration.Slot) {
         let slot = settings.label
         let choice: String =
-            settings.endpointChoice == .firstHealthy ? "." : ", and set endpoint_choice = \"first_healthy\"."
+            settings.endpointChoice == .firstHealthy ? "." : ", and remove endpoint_choice."
         let remedy: String =
             settings.remedies.outdatedNode.map { $0 + choice }
             ?? "Check that all endpoints belong to the same KMS, and that its replication works."

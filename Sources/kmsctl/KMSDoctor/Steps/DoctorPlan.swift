@@ -71,7 +71,8 @@ struct DoctorPlan {
             target.slot.endpoints.allSatisfy(first.endpoints.contains), let pin = OpenSSLLoader.configuredPIN
         else { return }
         do throws(CredentialError) {
-            targets[0].credential = .app(try CredentialSource.resolve(pin.text, environment: Environment.value))
+            targets[0].credential = .app(
+                try CredentialSource.resolve(pin.text, for: target.slot.endpoints, environment: Environment.value))
             notes.append("API key from the PIN in \(pin.path)")
         } catch {
             targets[0].credential = .missing(

@@ -144,7 +144,7 @@ package struct NginxProgram: Sendable {
         let log = version?.lexicographicallyPrecedes([1, 19, 5]) == true ? [] : ["-e", "stderr"]
         var file = ""
         do {
-            let (output, failure) = try Subprocess.capture(environment: .module) { folder in
+            let (output, failure) = try Subprocess.capture(environment: .nginxTest) { folder in
                 file = folder + "/nginx.conf"
                 try PrivateFile.write(Array(text(folder).utf8), to: file)
                 return [path, "-t", "-q", "-c", file] + log

@@ -69,6 +69,6 @@ struct ShellControl: ServerControl {
     }
 
     private func run(_ command: String) throws(Subprocess.Failure) {
-        try Subprocess.run(["/bin/sh", "-c", command], environment: .module, seconds: 300)
+        try Subprocess.run(["/bin/sh", "-c", command], environment: .nginxTest, seconds: 300)
     }
 }

@@ -134,7 +134,8 @@ struct AdoptionReport {
         let endangered = plan.items.filter {
             $0.members.contains { setup.rsaKeyExchangeBlocks.contains($0.use.server) }
         }
-        if !endangered.isEmpty {
+        // The NGINX module turns RSA key exchange off.
+        if !endangered.isEmpty, setup.loader?.hasModule == false {
             notes.append(
                 "RSA key exchange fails with a key in the KMS, even for a client that also offers ECDHE. Add :!kRSA to the ssl_ciphers of \(Output.firstFew(endangered.map(\.title)))."
             )

@@ -138,7 +138,11 @@ struct KeySurvey {
             let passwords: [Secret?] = Secret(copying: &file.bytes).withBytes { bytes in
                 bytes.split(whereSeparator: "\r\n".utf8.contains).map { Secret(UnsafeRawBufferPointer(rebasing: $0)) }
             }
-            try? content.unlock(passwords, allowsOldCiphers: true, in: context)
+            do throws(KeyFileError) {
+                try content.tryUnlocking(passwords, in: context)
+            } catch {
+                throw KeyFileInput.failure(error, path)
+            }
         }
         guard let found = content.privateKeys.first else {
             throw CommandFailure(

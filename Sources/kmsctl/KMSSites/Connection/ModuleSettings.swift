@@ -120,9 +120,7 @@ struct ModuleSettings {
             do { _ = try SharedSession(slot: slot.label, options).get() } catch { return CommandFailure(error) }
             return nil
         }
-        // The administrator's BAO_ADDR hides the installed endpoints, but does not reach NGINX.
-        let listsEndpoints =
-            file.endpoints.allSatisfy(slot.endpoints.contains) || file.settings.allSatisfy(change.oldLines.contains)
+        let listsEndpoints = file.endpoints.allSatisfy(slot.endpoints.contains)
         let hasEndpoints = listsEndpoints && file.hasBackendSettings(of: slot) && !change.lacksBackendSetting
         let hasCA = file.authorities.map { (slot.tls.authorities ?? []).firstRange(of: $0) != nil } ?? true
         if own != nil, hasEndpoints, hasCA { return (slot, nil) }

@@ -286,7 +286,7 @@ struct CertificateCommand: ParsableCommand {
             if old.objType == .certificate, management.manageable, !old.keyOps.contains(.appManageable) {
                 throw CommandFailure(
                     .refused, "a replacement cannot add APPMANAGEABLE to \"\(name)\"",
-                    remedy: "Delete it with `kmsctl key delete`, and import it again.")
+                    remedy: "First run `kmsctl key update \(name.shellWord) --manageable`.")
             }
             guard let key = try mismatchedKey(for: new, kms) else { return }
             throw CommandFailure(.refused, mismatch(key), remedy: "Check the file.")

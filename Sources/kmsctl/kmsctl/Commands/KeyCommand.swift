@@ -11,7 +11,8 @@ struct KeyCommand: ParsableCommand {
         CommandConfiguration(
             commandName: "key", abstract: "Manage keys and other security objects.",
             subcommands: [
-                KeyImport.self, KeyGenerate.self, KeyList.self, Show.self, Reference.self, Disable.self, Enable.self,
+                KeyImport.self, KeyGenerate.self, KeyList.self, Show.self, Reference.self, KeyUpdate.self, Disable.self,
+                Enable.self,
                 Rotate.self, Revoke.self, KeyCopy.self, KeyDelete.self, KeyRestore.self,
             ])
     }

@@ -73,15 +73,17 @@ extension KeyCommand {
         static var configuration: CommandConfiguration {
             CommandConfiguration(
                 abstract: "Generate a key that takes over the name. The old key stays usable.",
-                discussion: "Key references keep using the old key. Programs that select the key by label get the new"
-                    + " one at their next start or reload, and then need a new certificate.")
+                discussion:
+                    "IDs and key references stay with the old key. Programs that select the key by label get the"
+                    + " new one at their next start or reload. Our engine and provider keep to the version that matches"
+                    + " the program's certificate.")
         }
 
         @OptionGroup var key: NamedKey
         @OptionGroup var prompt: Prompt
 
         private static var engineWarning: String {
-            "warning: if NGINX names this key by `engine:pkcs11:`, it cannot start or reload until it has the new certificate"
+            "warning: a server that loads this key by label with libp11's engine, instead of ours, needs the new certificate before its next start or reload"
         }
 
         func run() throws {

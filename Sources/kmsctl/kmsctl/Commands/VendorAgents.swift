@@ -22,10 +22,10 @@ enum VendorAgents {
     }
 
     /// The API key itself, which others could see in the list of processes until now; or `file:PATH`, `env:NAME`.
-    fileprivate static func credential(_ argument: String) throws -> AgentCredential {
+    fileprivate static func credential(_ argument: String, for address: String) throws -> AgentCredential {
         let typed = Secret(argument)
         AgentCredential.hideFromProcessList(argument)
-        return AgentCredential(key: try APIKey.argument(typed))
+        return AgentCredential(key: try APIKey.argument(typed, for: [address]))
     }
 
     /// Says nothing of the arguments' text: a wrong order would show the API key.
@@ -63,7 +63,7 @@ struct VendorKeyval: ParsableCommand {
 
     func run() throws {
         let options = VendorAgents.options(options, address)
-        try Agent.run(options, zone: zone, { try VendorAgents.credential(apiKey) }) { rules in
+        try Agent.run(options, zone: zone, { try VendorAgents.credential(apiKey, for: address) }) { rules in
             StoredSource(rules: rules) {
                 [HostObjects(host: host.lowercased(), key: key, certificate: certificate, chain: chain)]
             }
@@ -93,7 +93,7 @@ struct VendorEphemeral: ParsableCommand {
 
     func run() throws {
         let options = VendorAgents.options(options, address)
-        try Agent.run(options, zone: zone, { try VendorAgents.credential(apiKey) }) { rules in
+        try Agent.run(options, zone: zone, { try VendorAgents.credential(apiKey, for: address) }) { rules in
             EphemeralSource(
                 issuer.order(
                     hosts: [host.lowercased()], plugin: plugin, key: issuerKey, certificate: issuerCertificate),

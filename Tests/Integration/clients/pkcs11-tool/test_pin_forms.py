@@ -53,23 +53,6 @@ def test_a_wrong_pin_is_named(tool, kms, tmp_path, form):
         assert pin not in output_of(result)
 
 
-def test_another_endpoint_in_the_file_is_named(tool, kms, tmp_path):
-    path = tmp_path / "pkcs11.conf"
-    path.touch(0o600)
-
-    def log_in(endpoint: str) -> str:
-        path.write_text(f'api_endpoint = "{endpoint}"\napi_key = "{kms.api_key}"\nca_certs_file = "{kms.ca_file}"\n')
-        return output_of(tool("-O", "--login", "--pin", f"file://{path}"))
-
-    assert "warning" not in log_in(f"{kms.url}/")
-    other = f"https://localhost:{kms.port}/"
-    text = log_in(other)
-    assert f"names the endpoint {other[:-1]}," in text and "set KMS_PKCS11_CONF" in text and kms.api_key not in text
-    del tool.env["FORTANIX_API_ENDPOINT"]
-    tool.env["KMS_PKCS11_CONF"] = str(path)
-    assert "warning" not in log_in(other)
-
-
 def test_a_missing_login_is_named(tool, kms):
     for arguments in (["-O"], ["--read-object", "--type", "pubkey", "--label", "any"]):
         assert "Add --login, or set api_key" in output_of(tool(*arguments, check=False))

@@ -16,6 +16,8 @@ CK_OBJECT_HANDLE check_aes(Host *host, CK_SESSION_HANDLE session) {
     CK_ATTRIBUTE template[] = {
         {CKA_CLASS, &class, sizeof class}, {CKA_KEY_TYPE, &type, sizeof type}, {CKA_VALUE, value, sizeof value},
         {CKA_SENSITIVE, &no, 1},           {CKA_EXTRACTABLE, &yes, 1},         {CKA_DERIVE, &yes, 1},
+        {CKA_ENCRYPT, &yes, 1},            {CKA_DECRYPT, &yes, 1},             {CKA_SIGN, &yes, 1},
+        {CKA_VERIFY, &yes, 1},             {CKA_WRAP, &yes, 1},                {CKA_UNWRAP, &yes, 1},
     };
     CK_OBJECT_HANDLE key = CK_INVALID_HANDLE;
     host_check(host->functions->C_CreateObject(session, template, COUNT(template), &key), "an AES key of the session");

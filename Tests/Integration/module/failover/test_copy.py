@@ -35,12 +35,13 @@ class Site:
         self.nginx = nginx
         self.contexts = both_versions(nginx.authority.certificate)
 
-    def start(self, choice: str, *nodes, key: str = P256_KEY, workers: int = 2):
+    def start(self, choice: str | None, *nodes, key: str = P256_KEY, workers: int = 2):
         """Only a node that is down causes a failover, however slow the machine is."""
         nginx = self.nginx
         (nginx.directory / "api-key").write_text(nginx.kms.api_key)
         endpoints = [node.url for node in nodes]
-        nginx.configure_kms(endpoints=endpoints, endpoint_choice=choice, failover_timeout_millis=600_000)
+        chosen = {"endpoint_choice": choice} if choice else {}
+        nginx.configure_kms(endpoints=endpoints, failover_timeout_millis=600_000, **chosen)
         nginx.serve(nginx.site(key=key), nginx.file_site(), workers=workers)
 
     def served(self, count: int = 20) -> int:
@@ -82,7 +83,7 @@ def test_an_outdated_copy_does_not_prolong_an_outage(site, primary, copy, choice
 
 
 def test_a_revocation_takes_effect_after_a_failover(site, primary, copy):
-    site.start("first_healthy", primary, copy, workers=1)
+    site.start(None, primary, copy, workers=1)
     primary.stop()
     assert site.served() == 20
     wait_until(lambda: signatures(copy) == 20, "the copy's audit records")

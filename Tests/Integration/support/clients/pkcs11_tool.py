@@ -39,7 +39,7 @@ class PKCS11Tool:
             first, _, rest = block.partition("\n")
             if "Object;" in first:
                 fields = dict(re.findall(r"^ +(\w+): +(.+)$", rest, re.MULTILINE))
-                found[(first.split()[0], fields["label"])] = hexadecimal_id(fields["ID"])
+                found[(first.split()[0], fields["label"])] = hexadecimal_id(fields.get("ID", ""))
         return found
 
     def sign(self, mechanism: str, label: str, pin: str, data: bytes, directory: Path, *arguments) -> Path:

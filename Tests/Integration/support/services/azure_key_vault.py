@@ -412,10 +412,13 @@ class KeyVault(Tenant):
         return key
 
     def _update(self, call: Call, url: str, name: str, version: str) -> JSON:
-        require_fields(call.fields, "", "attributes tags")
+        require_fields(call.fields, "", "attributes key_ops tags")
         require_fields(attributes := call.fields.get("attributes", {}), "", "enabled")
         require(isinstance(attributes.get("enabled", True), bool), "enabled is not a boolean")
         key = self._unmanaged(name, version)
+        key_ops = call.fields.get("key_ops", key.key_ops)
+        require(set(key_ops) <= set(KEY_OPS[key.kty.removesuffix("-HSM")]), f"key_ops {key_ops}")
+        key.key_ops = key_ops
         key.tag(call.fields.get("tags", key.tags))
         key.attributes |= attributes | {"updated": int(time.time())}
         return key.bundle(url)

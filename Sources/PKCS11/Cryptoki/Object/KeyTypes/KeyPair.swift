@@ -36,7 +36,8 @@ enum KeyPairObjects {
         let facts = Object.KeyFacts(
             keyType: type, type: source.description.type, bits: kind.bits, curve: kind.curve,
             isEnabled: source.description.isEnabled, state: source.description.state,
-            binding: source.description.binding, lastSeconds: source.description.lastSeconds)
+            binding: source.description.binding, lastSeconds: source.description.lastSeconds,
+            decryptionPaddings: source.description.decryptionPaddings)
 
         var objects: [Object] = []
         if source.description.attributes[hiddenPublicKey] == nil || source.description.isPublicOnly {
@@ -45,6 +46,10 @@ enum KeyPairObjects {
             attributes.setKeyAttributes(source, type, id: id)
             attributes.setPublicKeyAttributes(source, subjectPublicKeyInfo: info)
             try attributes.setComponents(components, kind)
+            var facts = facts
+            if type == CKK_RSA, !source.description.isPublicOnly {
+                facts.privateHalf = try source.handle(CKO_PRIVATE_KEY)
+            }
             objects.append(
                 try source.object(
                     CKO_PUBLIC_KEY, attributes, key: facts,

@@ -10,20 +10,10 @@ enum SecretKeyObjects {
         guard let bits = description.bits, let type = keyType(description.type, bits: bits) else {
             throw CryptoError("the KMS returned no usable size for it")
         }
-        let operations = description.operations
-        let isMAC = operations.contains(.macGenerate)
         var attributes = AttributeSet()
         attributes.setStorageAttributes(source, CKO_SECRET_KEY, isPrivate: true)
         attributes.setKeyAttributes(source, type, id: [])
-        attributes.setSecrecyAttributes(source)
-        attributes.set(CKA_DERIVE, operations.contains(.deriveKey))
-        attributes.set(CKA_ENCRYPT, operations.contains(.encrypt))
-        attributes.set(CKA_DECRYPT, operations.contains(.decrypt))
-        attributes.set(CKA_SIGN, isMAC)
-        attributes.set(CKA_VERIFY, operations.contains(.macVerify))
-        attributes.set(CKA_WRAP, operations.contains(.wrapKey))
-        attributes.set(CKA_UNWRAP, operations.contains(.unwrapKey))
-        attributes.set(CKA_TRUSTED, false)
+        attributes.setSecretKeyAttributes(source)
         if let value = description.checkValue { attributes.set(CKA_CHECK_VALUE, value) }
         // DES keys have the length of their type (mechanisms specification 2.15).
         if type != CKK_DES2, type != CKK_DES3 { attributes.set(CKA_VALUE_LEN, CK_ULONG(bits / 8)) }

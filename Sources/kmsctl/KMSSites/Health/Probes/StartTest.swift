@@ -29,7 +29,7 @@ package struct StartTest {
     func run(after last: Pass?) throws -> Pass {
         let current = try pass()
         if let last, last.files == current.files, (now - validity...now).contains(last.time) { return last }
-        let (output, failure) = try Subprocess.capture(["/bin/sh", "-c", nginx.testCommand], environment: .module)
+        let (output, failure) = try Subprocess.capture(["/bin/sh", "-c", nginx.testCommand], environment: .nginxTest)
         guard let failure else { return current }
         var problem = cause(in: output) ?? CommandFailure(.input, "its test \(failure.reason)", remedy: Self.remedy)
         problem.message = "NGINX would not start again: " + problem.message

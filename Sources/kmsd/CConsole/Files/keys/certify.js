@@ -98,7 +98,7 @@ export async function createCSR(key, reason = "") {
  */
 export const renewalField = (checked) => h("fieldset", { class: "field" }, h("legend", {}, "Renewal"),
   h("div", { class: "checks" }, h("label", { class: "check" }, h("input", { type: "checkbox", name: "uses", value: "APPMANAGEABLE", checked }), "Allow automatic renewal")),
-  h("small", {}, "Adds APPMANAGEABLE: apps can replace, change or delete the object if they have that permission. You cannot add it later."));
+  h("small", {}, "Adds APPMANAGEABLE: apps can replace, change or delete the object if they have that permission. To add it later, run kmsctl key update."));
 
 /** @param {SecurityObject} key */
 export async function importCertificate(key) {
