@@ -45,4 +45,12 @@ struct kms_key_observation {
     int (*is_denied)(const struct kms_observed_key *key);
 };
 
+/* The provider parameter of this name is an octet pointer to a `struct kms_key_state`. */
+#define KMS_KEY_STATE "kms-key-state-1"
+
+struct kms_key_state {
+    /* As in kms_loading.h, for a key that an observer has seen. */
+    int (*is_unusable)(const struct kms_observed_key *key);
+};
+
 #endif

@@ -12,6 +12,7 @@
 
 #include <openssl/async.h>
 
+#include "ngx_kms_ciphers.h"
 #include "ngx_kms_handshake.h"
 #include "ngx_kms_log_mask.h"
 #include "ngx_kms_provider.h"
@@ -47,6 +48,7 @@ static ngx_int_t init_module(ngx_cycle_t *cycle) {
         if (cleanup->handler != ngx_ssl_cleanup_ctx) continue;
         SSL_CTX *context = ((ngx_ssl_t *)cleanup->data)->ctx;
         if (context == NULL) continue;
+        ngx_kms_ciphers_restrict(context);
         void (*callback)(const SSL *, int, int) = SSL_CTX_get_info_callback(context);
         if (nginx_info_callback == NULL) nginx_info_callback = callback;
         if (callback != NULL && callback == nginx_info_callback) SSL_CTX_set_info_callback(context, info_callback);

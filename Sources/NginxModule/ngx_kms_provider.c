@@ -14,8 +14,9 @@
 static const struct kms_key_observation *observation;
 static ngx_array_t *keys;
 
-/* NULL if the provider lacks the interface. */
+/* Each is NULL if the provider lacks the interface. */
 static const struct kms_worker *worker;
+static const struct kms_key_state *key_state;
 
 /* The active provider for a URI scheme. The search also activates OpenSSL's default provider, which must come first. */
 static const OSSL_PROVIDER *find_provider(const char *scheme, const char *properties) {
@@ -106,6 +107,7 @@ ngx_int_t ngx_kms_provider_load(ngx_cycle_t *cycle) {
     const struct kms_key_observation *offered = find_interface(provider, KMS_KEY_OBSERVATION);
     ngx_kms_batching = find_interface(provider, KMS_BATCHING);
     worker = find_interface(provider, KMS_WORKER);
+    key_state = find_interface(provider, KMS_KEY_STATE);
     const struct kms_nginx_engine *engine = find_interface(provider, KMS_NGINX_ENGINE);
     if (engine != NULL) engine->offer();
     ERR_pop_to_mark();
@@ -118,9 +120,13 @@ ngx_int_t ngx_kms_provider_load(ngx_cycle_t *cycle) {
 ngx_int_t ngx_kms_provider_check(ngx_cycle_t *cycle) {
     ngx_array_t *loaded = keys;
     if (loaded == NULL) return NGX_OK;
-    ngx_int_t result = ngx_kms_reload_check(cycle, loaded, observation);
+    ngx_int_t result = ngx_kms_reload_check(cycle, loaded, observation, key_state);
     stop_observing(loaded);
     return result;
+}
+
+int ngx_kms_provider_has(const EVP_PKEY *key) {
+    return find_interface(EVP_PKEY_get0_provider(key), KMS_WORKER) != NULL;
 }
 
 void ngx_kms_provider_start_worker(void) {

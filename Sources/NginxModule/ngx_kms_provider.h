@@ -17,4 +17,7 @@ ngx_int_t ngx_kms_provider_check(ngx_cycle_t *cycle);
 /* Lets a new worker connect to the KMS before its first handshake. */
 void ngx_kms_provider_start_worker(void);
 
+/* Whether this key is one of our provider. */
+int ngx_kms_provider_has(const EVP_PKEY *key);
+
 #endif

@@ -49,7 +49,34 @@ static void remove_duplicates(ngx_array_t *keys) {
     keys->nelts = count;
 }
 
-ngx_int_t ngx_kms_reload_check(ngx_cycle_t *cycle, ngx_array_t *keys, const struct kms_key_observation *provider) {
+/* systemd runs `nginx -t` as a step of the start, and tells each such process its own PID. */
+static int is_part_of_start(void) {
+    const char *pid = getenv("SYSTEMD_EXEC_PID");
+    return !ngx_test_config || (pid != NULL && ngx_atoi((u_char *)pid, strlen(pid)) == ngx_pid);
+}
+
+/* With NGINX stopped, a key that cannot sign fails a test, but must not keep the other sites from starting. */
+static ngx_int_t check_stopped(
+    ngx_cycle_t *cycle, const struct kms_observed_key *key, const struct kms_key_observation *provider,
+    const struct kms_key_state *key_state) {
+    /* kmsctl asks only whether NGINX would start, and tests the keys itself. */
+    if (ngx_process == NGX_PROCESS_SIGNALLER || getenv("KMS_NGINX_START_TEST") != NULL) return NGX_OK;
+    int is_unusable = key_state != NULL && key_state->is_unusable(key);
+    if (!is_unusable && !(ngx_test_config && provider->is_denied(key))) return NGX_OK;
+    int is_start = is_part_of_start();
+    ngx_uint_t level = is_start ? NGX_KMS_LOG_WARN : NGX_LOG_EMERG;
+    ngx_log_error(
+        level, cycle->log, 0,
+        "kms_pause: the KMS does not let slot \"%s\" sign with the key \"%s\", so its handshakes fail; %s",
+        key->slot_label, key->label,
+        is_unusable ? "the key must be enabled and active, and have the operation SIGN"
+                    : "use the right credential, or give it the permission to sign");
+    return is_start ? NGX_OK : NGX_ERROR;
+}
+
+ngx_int_t ngx_kms_reload_check(
+    ngx_cycle_t *cycle, ngx_array_t *keys, const struct kms_key_observation *provider,
+    const struct kms_key_state *key_state) {
     remove_duplicates(keys);
     int is_running = ngx_kms_is_nginx_running(cycle);
     ngx_str_t state = ngx_kms_state_read(cycle);
@@ -69,6 +96,10 @@ ngx_int_t ngx_kms_reload_check(ngx_cycle_t *cycle, ngx_array_t *keys, const stru
     for (ngx_uint_t index = 0; index < keys->nelts; index++, key++) {
         int is_accepted =
             !is_running || ngx_kms_state_contains(state, key->access) || ngx_kms_state_contains(state, key->key);
+        if (!key->is_missing && !is_running) {
+            if (check_stopped(cycle, key, provider, key_state) != NGX_OK) result = NGX_ERROR;
+            continue;
+        }
         if (!key->is_missing) {
             if (is_accepted || !provider->is_denied(key)) continue;
             ngx_log_error(

@@ -21,6 +21,7 @@
 #include "host_version.h"
 #include "key_generation.h"
 #include "Token/module.h"
+#include "References/pin_mask.h"
 #include "References/store.h"
 
 /* A libcrypto without engines lacks these functions. It loads this file only as a provider. */
@@ -44,7 +45,7 @@
 enum { COMMAND_MODULE_PATH = ENGINE_CMD_BASE, COMMAND_PIN, COMMAND_IGNORED };
 
 /* openssl(1) sends this to the engine of its option -engine, and not to those that only openssl.cnf loads. */
-enum { COMMAND_USER_INTERFACE = COMMAND_IGNORED + 3 };
+enum { COMMAND_USER_INTERFACE = COMMAND_IGNORED + 6 };
 #define USER_INTERFACE {COMMAND_USER_INTERFACE, "SET_USER_INTERFACE", "Ignored", ENGINE_CMD_FLAG_INTERNAL}
 
 static const ENGINE_CMD_DEFN commands[] = {
@@ -53,6 +54,9 @@ static const ENGINE_CMD_DEFN commands[] = {
     {COMMAND_IGNORED, "FORCE_LOGIN", "Ignored; the engine always logs in", ENGINE_CMD_FLAG_NO_INPUT},
     {COMMAND_IGNORED + 1, "VERBOSE", "Ignored; the module has its own log settings", ENGINE_CMD_FLAG_NO_INPUT},
     {COMMAND_IGNORED + 2, "QUIET", "Ignored; the module has its own log settings", ENGINE_CMD_FLAG_NO_INPUT},
+    {COMMAND_IGNORED + 3, "DEBUG_LEVEL", "Ignored; the module has its own log settings", ENGINE_CMD_FLAG_NUMERIC},
+    {COMMAND_IGNORED + 4, "INIT_ARGS", "Ignored; the module has its own settings", ENGINE_CMD_FLAG_STRING},
+    {COMMAND_IGNORED + 5, "RE_ENUMERATE", "Ignored; each lookup lists the slots", ENGINE_CMD_FLAG_NO_INPUT},
     USER_INTERFACE,
     {0, NULL, NULL, 0}};
 
@@ -95,12 +99,15 @@ static int set_pin(const char *text) {
 
 static int control(ENGINE *engine, int command, long number, void *text, void (*function)(void)) {
     (void)number, (void)function;
-    if (command == COMMAND_USER_INTERFACE) key_generation_refuse(ENGINE_get_id(engine));
-    if (command >= COMMAND_IGNORED && command <= COMMAND_USER_INTERFACE) return 1;
-    if (text == NULL || (command != COMMAND_MODULE_PATH && command != COMMAND_PIN)) return 0;
+    if (command == COMMAND_USER_INTERFACE) {
+        key_generation_refuse(ENGINE_get_id(engine));
+        return 1;
+    }
+    if (command < COMMAND_MODULE_PATH || command > COMMAND_USER_INTERFACE) return 0;
     /* A section with libp11's commands is written for libp11's id. */
     if (ENGINE_get_id(engine) == default_id && !take_libp11_id(engine)) return 0;
-    return command == COMMAND_PIN ? set_pin(text) : module_set_path(text);
+    if (command >= COMMAND_IGNORED) return 1;
+    return text != NULL && (command == COMMAND_PIN ? set_pin(text) : module_set_path(text));
 }
 
 /* MARK: Keys */
@@ -199,7 +206,27 @@ EVP_PKEY *engine_load_private_key(ENGINE *engine, const char *key_id, UI_METHOD 
     return NULL;
 }
 
+static EVP_PKEY *load_private_key(ENGINE *engine, const char *key_id, UI_METHOD *method, void *data) {
+    if (key_id == NULL || dlsym(RTLD_DEFAULT, "ngx_cycle") == NULL) {
+        return engine_load_private_key(engine, key_id, method, data);
+    }
+    char *unmasked = pin_mask_take((char *)key_id);
+    EVP_PKEY *key = unmasked != NULL ? engine_load_private_key(engine, unmasked, method, data) : NULL;
+    pin_mask_free(unmasked);
+    return key;
+}
+
 /* MARK: The engine */
+
+/*
+ * With `init = 0`, libp11 is initialized when it becomes a default, as by `ssl_engine`. An engine without methods never
+ * is, so ours initializes itself for the life of the process.
+ */
+static int initialize(ENGINE *engine) {
+    static ENGINE *volatile initialized;
+    if (initialized == NULL && ENGINE_init(engine)) initialized = engine;
+    return initialized != NULL;
+}
 
 /* Whether this file was loaded by a name of libp11's engine, such as engine_pkcs11.so. */
 static int has_libp11_name(void) {
@@ -216,8 +243,8 @@ static int bind(ENGINE *engine, const char *id) {
     if (id != NULL && is_excluded_by_fips()) fprintf(stderr, "kms-pkcs11: %s\n", fips_advice);
     return ENGINE_set_name(engine, engine_name) && ENGINE_set_cmd_defns(engine, commands) &&
         ENGINE_set_ctrl_function(engine, control) &&
-        ENGINE_set_load_privkey_function(engine, engine_load_private_key) &&
-        ENGINE_set_load_pubkey_function(engine, load_public_key) &&
+        ENGINE_set_load_privkey_function(engine, load_private_key) &&
+        ENGINE_set_load_pubkey_function(engine, load_public_key) && initialize(engine) &&
         (is_libp11 ? take_libp11_id(engine) : ENGINE_set_id(engine, id != NULL ? id : default_id));
 }
 

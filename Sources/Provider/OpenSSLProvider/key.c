@@ -27,6 +27,7 @@ struct key *key_retain(struct key *key) {
 void key_release(struct key *key) {
     if (key == NULL || atomic_fetch_sub(&key->references, 1) > 1) return;
     if (key->is_private) token_release(key->provider, &key->private_half);
+    key_release(key->pair);
     patterns_clear(&key->patterns);
     EVP_PKEY_free(key->public_half);
     key_name_clear(&key->name);
@@ -67,6 +68,27 @@ struct key *key_claim(const struct provider *provider, enum key_kind kind, EVP_P
     key->is_missing = !token_load(provider, &key->name, &key->public_half, &key->private_half);
     errors_drop(provider);
     return key;
+}
+
+int key_take_version(struct key *key, EVP_PKEY *public_half) {
+    struct key_name *name = &key->name;
+    if (!key->is_private || name->label == NULL || name->id != NULL || name->public_key != NULL) return 0;
+    /* OpenSSL has cached the key's sizes. */
+    if (EVP_PKEY_get_bits(public_half) != EVP_PKEY_get_bits(key->public_half)) return 0;
+    if (atomic_load(&key->is_settled)) return 0;
+    struct key_name versions = *name;
+    versions.means_any_version = 1;
+    struct token_key found = {0};
+    errors_mark(key->provider);
+    int is_found = token_load(key->provider, &versions, &public_half, &found);
+    errors_drop(key->provider);
+    if (!is_found || atomic_exchange(&key->is_settled, 1) || !EVP_PKEY_up_ref(public_half)) return 0;
+    name->means_any_version = 1;
+    EVP_PKEY_free(key->public_half);
+    key->public_half = public_half;
+    atomic_store(&key->private_half.slot, atomic_load(&found.slot));
+    atomic_store(&key->private_half.object, atomic_load(&found.object));
+    return 1;
 }
 
 int key_is_found(struct key *key) {

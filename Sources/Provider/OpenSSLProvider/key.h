@@ -16,7 +16,13 @@ struct key {
     int is_private;
     /* The lookup failed when the key was loaded; see key_claim. */
     int is_missing;
+    /* The default provider has read an HSM's reference as a private key, and OpenSSL has passed that on to us. */
+    int is_placeholder;
+    /* The program has used or seen the public half, so the key can no longer become an earlier version. */
+    atomic_int is_settled;
     struct token_key private_half;
+    /* The private key of a public key from the store, or NULL. */
+    struct key *pair;
     /* By which the key was found, or empty. */
     struct key_name name;
     atomic_int references;
@@ -38,6 +44,16 @@ struct key *key_find(const struct provider *provider, struct reference *referenc
  * its certificate, or signs. Takes over the public key. Returns NULL if memory is short.
  */
 struct key *key_claim(const struct provider *provider, enum key_kind kind, EVP_PKEY *public_half);
+
+/*
+ * Turns a key that was loaded by its label into the version with this public half, if the program has not used it yet.
+ * So a server starts with its old certificate after a rotation. Returns 0 if there is no such version.
+ */
+int key_take_version(struct key *key, EVP_PKEY *public_half);
+
+static inline void key_settle(const struct key *key) {
+    if (!atomic_load(&key->is_settled)) atomic_store(&((struct key *)key)->is_settled, 1);
+}
 
 /* Retries the lookup of a missing key. Returns 0 if it fails again: see the error queue. */
 int key_is_found(struct key *key);

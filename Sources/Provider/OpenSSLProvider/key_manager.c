@@ -8,6 +8,8 @@
 #include <openssl/params.h>
 #include <string.h>
 
+#include "References/hardware_reference.h"
+#include "errors.h"
 #include "host_version.h"
 #include "key.h"
 
@@ -28,13 +30,18 @@ static int has(const void *data, int selection) {
 }
 
 static int match(const void *one, const void *other, int selection) {
-    const struct key *first = one, *second = other;
+    struct key *first = (struct key *)one, *second = (struct key *)other;
     if (first->public_half == NULL || second->public_half == NULL) return 0;
-    if ((selection & OSSL_KEYMGMT_SELECT_KEYPAIR) != 0) {
-        return EVP_PKEY_eq(first->public_half, second->public_half) == 1 && key_is_found((struct key *)first) &&
-            key_is_found((struct key *)second);
+    if ((selection & OSSL_KEYMGMT_SELECT_KEYPAIR) == 0) {
+        return EVP_PKEY_parameters_eq(first->public_half, second->public_half) == 1;
     }
-    return EVP_PKEY_parameters_eq(first->public_half, second->public_half) == 1;
+    /* OpenSSL passes a certificate's key first. */
+    if (EVP_PKEY_eq(first->public_half, second->public_half) != 1) {
+        return !first->is_private && key_take_version(second, first->public_half);
+    }
+    key_settle(first);
+    key_settle(second);
+    return key_is_found(first) && key_is_found(second);
 }
 
 /* OpenSSL before 3.0.8 selects all parts, even to compare a certificate's public key with ours (openssl#19648). */
@@ -47,8 +54,16 @@ static int is_private_import(int selection, const OSSL_PARAM parameters[]) {
 
 static int import(void *data, int selection, const OSSL_PARAM parameters[]) {
     struct key *key = data;
-    /* A private key stays with the provider that has it. */
-    if (key->public_half != NULL || is_private_import(selection, parameters)) return 0;
+    if (key->public_half != NULL) return 0;
+    if (is_private_import(selection, parameters)) {
+        /* A real private key stays with the provider that has it. With a placeholder, that one would sign wrongly. */
+        if (!key_kinds[key->kind].has_hsm_references) return 0;
+        errors_mark(key->provider);
+        key->public_half = hardware_reference_import(key->provider->library, key_kinds[key->kind].name, parameters);
+        errors_drop(key->provider);
+        key->is_placeholder = key->public_half != NULL;
+        return key->is_placeholder;
+    }
     EVP_PKEY_CTX *context = EVP_PKEY_CTX_new_from_name(key->provider->library, key_kinds[key->kind].name, NULL);
     int is_done =
         context != NULL && EVP_PKEY_fromdata_init(context) > 0 &&
@@ -61,11 +76,18 @@ static int export(void *data, int selection, OSSL_CALLBACK *callback, void *argu
     const struct key *key = data;
     /* Without this OpenSSL would sign with a key that has no private half. */
     if (key->public_half == NULL || (selection & OSSL_KEYMGMT_SELECT_PRIVATE_KEY) != 0) return 0;
+    if ((selection & OSSL_KEYMGMT_SELECT_PUBLIC_KEY) != 0) key_settle(key);
     return EVP_PKEY_export(key->public_half, selection, callback, argument);
 }
 
 static int get_params(void *data, OSSL_PARAM parameters[]) {
     const struct key *key = data;
+    for (const OSSL_PARAM *parameter = parameters; parameter != NULL && parameter->key != NULL; parameter++) {
+        /* Sizes and names are the same in each version. */
+        if (parameter->data_type != OSSL_PARAM_INTEGER && parameter->data_type != OSSL_PARAM_UTF8_STRING) {
+            key_settle(key);
+        }
+    }
     return key->public_half != NULL && EVP_PKEY_get_params(key->public_half, parameters);
 }
 
@@ -74,6 +96,7 @@ static void *duplicate(const void *data, int selection) {
     if ((selection & OSSL_KEYMGMT_SELECT_PRIVATE_KEY) != 0) return key_retain((struct key *)key);
     struct key *copy = key_new(key->provider, key->kind);
     if (copy == NULL || key->public_half == NULL) return copy;
+    key_settle(key);
     copy->public_half = EVP_PKEY_dup(key->public_half);
     if (copy->public_half != NULL) return copy;
     key_release(copy);

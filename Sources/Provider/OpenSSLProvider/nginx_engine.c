@@ -3,8 +3,10 @@
  * The engine `pkcs11` of an NGINX whose openssl.cnf has none. OpenSSL would load libp11 for that name, so this engine
  * passes keys on to libp11 in the two setups in which libp11 works without an openssl.cnf:
  *
- * - `ssl_engine pkcs11;` initializes libp11, which then loads every key.
+ * - `ssl_engine pkcs11;` initializes libp11, which then loads each key that is not clearly ours.
  * - Red Hat's NGINX initializes each key's engine. The key's URI then is for another token, and usually has its PIN.
+ *
+ * Only one token gets a PIN, and a KMS's credential never goes to libp11.
  */
 #define OPENSSL_SUPPRESS_DEPRECATED
 
@@ -16,7 +18,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "References/key_name.h"
+#include "References/pin_mask.h"
 #include "References/uri_pin.h"
+#include "Token/module.h"
 #include "errors.h"
 
 /* A libcrypto without engines lacks these functions. */
@@ -119,7 +124,7 @@ static int has_missed_our_tokens(void) {
 static EVP_PKEY *load_from_named_token(const struct request *request) {
     EVP_PKEY *key = load_from_kms(request);
     if (key != NULL || !has_missed_our_tokens()) return key;
-    return try_libp11_after_failure(request);
+    return is_libp11_selected ? load_with_selected_libp11(request) : try_libp11_after_failure(request);
 }
 
 static int refuse_prompt(UI *ui) {
@@ -141,28 +146,54 @@ static EVP_PKEY *load_without_pin(const struct request *request) {
     return try_libp11_after_failure(&unattended);
 }
 
-/* A password is usually another token's. The KMS gets it only if libp11 does not find the key. */
-static EVP_PKEY *load_with_password(const struct request *request) {
-    EVP_PKEY *key = load_with_libp11(request);
-    return key != NULL ? key : load_from_kms(request);
+/* Whether one of our slots takes a credential of the PIN's form. If the module cannot tell, its length decides. */
+static int may_be_our_pin(const struct uri_pin *pin) {
+    ERR_set_mark();
+    const struct kms_loading *loading = module_functions(provider_latest()) != NULL ? module_loading_since(3) : NULL;
+    ERR_pop_to_mark();
+    if (loading == NULL) return pin->kind == URI_WITH_KMS_CREDENTIAL;
+    /* A pipe has only one reader. */
+    return pin->content == NULL || loading->could_accept(pin->content);
+}
+
+/* The URI has a PIN, and does not say for which token. */
+static EVP_PKEY *load_from_any_token(const struct request *request, int may_be_ours) {
+    if (!load_libp11()) return load_from_kms(request);
+    if (!may_be_ours) return load_with_libp11(request);
+    ERR_raise_data(
+        ERR_LIB_ENGINE, ENGINE_R_NOT_LOADED,
+        "the PIN could be for a KMS or for another token, so neither gets it; add token= to the URI");
+    return NULL;
+}
+
+static int selects_token(const char *uri) {
+    struct key_name name;
+    /* Our engine explains an invalid URI, and libp11 may know more attributes. */
+    int selects = !key_name_parse_for_engine(uri, &name) || key_name_selects_token(&name);
+    key_name_clear(&name);
+    return selects;
 }
 
 static EVP_PKEY *choose_and_load(const struct request *request) {
-    if (is_libp11_selected) return load_with_selected_libp11(request);
-    if (request->pin.rest == NULL) return load_from_kms(request);
-    if (request->pin.names_token) return load_from_named_token(request);
-    switch (request->pin.kind) {
-        case URI_WITHOUT_PIN: return load_without_pin(request);
-        case URI_WITH_PASSWORD: return load_with_password(request);
-        case URI_WITH_KMS_CREDENTIAL: break;
+    const struct uri_pin *pin = &request->pin;
+    if (pin->kind == URI_WITHOUT_PIN) {
+        if (is_libp11_selected) return load_with_selected_libp11(request);
+        if (pin->rest == NULL) return load_from_kms(request);
+        return selects_token(request->key_id) ? load_from_named_token(request) : load_without_pin(request);
     }
-    return load_from_kms(request);
+    int may_be_ours = may_be_our_pin(pin);
+    if (pin->kind == URI_WITH_KMS_CREDENTIAL && may_be_ours) return load_from_kms(request);
+    if (selects_token(request->key_id)) return load_from_named_token(request);
+    /* A credential that no slot takes may be mistyped. Only libp11's user can mean another KMS's module. */
+    if (pin->kind == URI_WITH_KMS_CREDENTIAL && !is_libp11_selected) return load_from_kms(request);
+    return load_from_any_token(request, may_be_ours);
 }
 
-static EVP_PKEY *load_key(ENGINE *engine, const char *key_id, UI_METHOD *method, void *data) {
+static EVP_PKEY *load_key(ENGINE *engine, const char *directive, UI_METHOD *method, void *data) {
+    char *key_id = directive != NULL ? pin_mask_take((char *)directive) : NULL;
+    if (key_id == NULL) return NULL;
     struct request request = {engine, key_id, method, data, {0}};
-    int is_uri = key_id != NULL && strncmp(key_id, "pkcs11:", strlen("pkcs11:")) == 0;
-    int is_valid = !is_uri || uri_pin_split(key_id, &request.pin);
+    int is_valid = !key_name_is_uri(key_id) || uri_pin_split(key_id, &request.pin);
     ERR_set_mark();
     /* Our engine explains an invalid URI without repeating it. */
     EVP_PKEY *key = is_valid ? choose_and_load(&request) : load_from_kms(&request);
@@ -170,10 +201,9 @@ static EVP_PKEY *load_key(ENGINE *engine, const char *key_id, UI_METHOD *method,
         ERR_pop_to_mark();
     } else {
         ERR_clear_last_mark();
-        /* The key ID is a part of NGINX's copy of the directive, which NGINX now logs and discards. */
-        if (is_uri) uri_pin_hide((char *)key_id);
     }
     uri_pin_clear(&request.pin);
+    pin_mask_free(key_id);
     return key;
 }
 

@@ -78,7 +78,8 @@ static const OSSL_PARAM *gettable(void *provider) {
     static const OSSL_PARAM parameters[] = {
         OSSL_PARAM_utf8_ptr(OSSL_PROV_PARAM_NAME, NULL, 0), OSSL_PARAM_int(OSSL_PROV_PARAM_STATUS, NULL),
         OSSL_PARAM_octet_ptr(KMS_KEY_OBSERVATION, NULL, 0), OSSL_PARAM_octet_ptr(KMS_BATCHING, NULL, 0),
-        OSSL_PARAM_octet_ptr(KMS_WORKER, NULL, 0), OSSL_PARAM_octet_ptr(KMS_NGINX_ENGINE, NULL, 0), OSSL_PARAM_END};
+        OSSL_PARAM_octet_ptr(KMS_WORKER, NULL, 0), OSSL_PARAM_octet_ptr(KMS_NGINX_ENGINE, NULL, 0),
+        OSSL_PARAM_octet_ptr(KMS_KEY_STATE, NULL, 0), OSSL_PARAM_END};
     return parameters;
 }
 
@@ -90,12 +91,14 @@ static int get_parameters(void *provider, OSSL_PARAM parameters[]) {
     OSSL_PARAM *batching = OSSL_PARAM_locate(parameters, KMS_BATCHING);
     OSSL_PARAM *worker = OSSL_PARAM_locate(parameters, KMS_WORKER);
     OSSL_PARAM *engine = OSSL_PARAM_locate(parameters, KMS_NGINX_ENGINE);
+    OSSL_PARAM *state = OSSL_PARAM_locate(parameters, KMS_KEY_STATE);
     static const struct kms_nginx_engine nginx_engine = {nginx_engine_offer};
     return (name == NULL || OSSL_PARAM_set_utf8_ptr(name, "Keys in a KMS, of kms-pkcs11")) &&
         (status == NULL || OSSL_PARAM_set_int(status, 1)) &&
         (batching == NULL || OSSL_PARAM_set_octet_ptr(batching, &paused_job_batching, sizeof paused_job_batching)) &&
         (worker == NULL || OSSL_PARAM_set_octet_ptr(worker, &paused_job_worker, sizeof paused_job_worker)) &&
         (engine == NULL || OSSL_PARAM_set_octet_ptr(engine, &nginx_engine, sizeof nginx_engine)) &&
+        (state == NULL || OSSL_PARAM_set_octet_ptr(state, &key_state, sizeof key_state)) &&
         (observation == NULL || OSSL_PARAM_set_octet_ptr(observation, &key_observation, sizeof key_observation));
 }
 
@@ -166,6 +169,8 @@ static unsigned long host_major_version(const OSSL_CORE_HANDLE *core, const stru
 
 /* The list of all activations. */
 static _Atomic(struct provider *) latest;
+
+const struct provider *provider_latest(void) { return atomic_load(&latest); }
 
 /*
  * Keeps an activation in memory until the process ends, but not active. A program that frees its last key after

@@ -43,6 +43,9 @@ struct provider {
     struct provider *previous;
 };
 
+/* The last activation, for code that OpenSSL calls without one. */
+const struct provider *provider_latest(void);
+
 /*
  * Whether OPENSSL_cleanup has run. C++ programs free static keys after that. The module cannot log out then, because
  * its TLS connection needs OpenSSL.

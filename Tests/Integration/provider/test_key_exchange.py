@@ -1,4 +1,4 @@
-"""The provider cannot decrypt, so each recipe must switch off RSA key exchange."""
+"""The provider cannot decrypt, so each recipe without the NGINX module must switch off RSA key exchange."""
 
 import re
 import ssl
@@ -13,14 +13,14 @@ from services.custom_nginx import CustomNginx, http, server
 
 pytestmark = pytest.mark.slow
 
-# A line with which NGINX, HAProxy or Squid serves TLS.
-TLS_SERVER = re.compile(r"^ *(listen .* ssl\b|bind .* ssl |https_port )", re.MULTILINE)
+# A line with which HAProxy or Squid serves TLS.
+TLS_SERVER = re.compile(r"^ *(bind .* ssl |https_port )", re.MULTILINE)
 
 
 def test_a_client_that_lists_rsa_key_exchange_first(site, authority):
     client = client_context(authority.certificate, ssl.TLSVersion.TLSv1_2)
     client.set_ciphers("AES128-GCM-SHA256:ECDHE-RSA-AES128-GCM-SHA256")
-    line = inline_code("provider.md", "ssl_ciphers HIGH")
+    line = f"ssl_ciphers {inline_code('provider.md', 'HIGH:')};"
     nginx = CustomNginx(site.directory / "nginx", site.provider, None)
     files = site.reference(RSA_KEY), site.certificate(RSA_KEY)
     with nginx.configure(http(server(nginx.port, *files, line))):

@@ -36,7 +36,8 @@ def with_system_files(root, site) -> list:
     # Squid's user may be unable to enter the build folder.
     provider = shutil.copy(site.library, site.directory / "kms_openssl.so")
     shutil.copy(site.kms.binaries.module, site.directory / "kms_pkcs11.so")
-    sample = (root / "pkcs11-conf/openssl-cloudhsm.cnf").read_text()
+    command = code_block("provider.md", "/etc/squid/openssl.cnf\n").partition(">")[0]
+    sample = run("sh", "-c", command.replace("/usr/share/kms-pkcs11", str(root / "pkcs11-conf"))).stdout.decode()
     (etc / "ssl/openssl.cnf").write_text(sample.replace("/usr/lib/kms-pkcs11/kms_openssl.so", str(provider)))
     (etc / "kms-pkcs11").mkdir(exist_ok=True)
     settings = etc / "kms-pkcs11/kms-pkcs11.conf"

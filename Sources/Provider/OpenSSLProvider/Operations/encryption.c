@@ -1,18 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * RSA encryption with a key of the KMS. It needs only the public key, so the default provider does it. OpenSSL cannot
- * ask that provider itself, because it would have to export the whole key.
+ * ask that provider itself, because it would have to export the whole key. Data that the KMS could never decrypt would
+ * be lost, so the module must accept the padding first.
  */
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 
 #include "../errors.h"
 #include "../key.h"
+#include "mechanism.h"
 
 struct encryption {
     const struct provider *provider;
     /* The default provider's operation; NULL until a key is set. */
     EVP_PKEY_CTX *context;
+    /* NULL if the key is only a public key. */
+    struct key *private_key;
 };
 
 static void *new_encryption(void *provider) {
@@ -23,7 +27,9 @@ static void *new_encryption(void *provider) {
 
 static void free_encryption(void *data) {
     struct encryption *encryption = data;
-    if (encryption != NULL) EVP_PKEY_CTX_free(encryption->context);
+    if (encryption == NULL) return;
+    EVP_PKEY_CTX_free(encryption->context);
+    key_release(encryption->private_key);
     OPENSSL_free(encryption);
 }
 
@@ -31,16 +37,22 @@ static void *duplicate(void *data) {
     const struct encryption *encryption = data;
     struct encryption *copy = new_encryption((void *)encryption->provider);
     if (copy == NULL || encryption->context == NULL) return copy;
+    if (encryption->private_key != NULL) copy->private_key = key_retain(encryption->private_key);
     copy->context = EVP_PKEY_CTX_dup(encryption->context);
     if (copy->context != NULL) return copy;
     free_encryption(copy);
     return NULL;
 }
 
-static int encrypt_init(void *data, void *key, const OSSL_PARAM parameters[]) {
+static int encrypt_init(void *data, void *given, const OSSL_PARAM parameters[]) {
     struct encryption *encryption = data;
-    EVP_PKEY *public_half = key != NULL ? ((const struct key *)key)->public_half : NULL;
+    struct key *key = given;
+    EVP_PKEY *public_half = key != NULL ? key->public_half : NULL;
     if (public_half == NULL) return 0;
+    struct key *private_key = key->is_private ? key : key->pair;
+    if (private_key != NULL) key_settle(key_retain(private_key));
+    key_release(encryption->private_key);
+    encryption->private_key = private_key;
     EVP_PKEY_CTX_free(encryption->context);
     encryption->context = EVP_PKEY_CTX_new_from_pkey(encryption->provider->library, public_half, NULL);
     return encryption->context != NULL && EVP_PKEY_encrypt_init_ex(encryption->context, parameters) > 0;
@@ -48,8 +60,11 @@ static int encrypt_init(void *data, void *key, const OSSL_PARAM parameters[]) {
 
 static int encrypt_block(
     void *data, unsigned char *output, size_t *length, size_t size, const unsigned char *input, size_t input_length) {
+    const struct encryption *encryption = data;
+    struct key *key = encryption->private_key;
+    if (output != NULL && key != NULL && !mechanism_require_decryption(key, encryption->context)) return 0;
     *length = size;
-    return EVP_PKEY_encrypt(((struct encryption *)data)->context, output, length, input, input_length) > 0;
+    return EVP_PKEY_encrypt(encryption->context, output, length, input, input_length) > 0;
 }
 
 static int decrypt_init(void *data, void *key, const OSSL_PARAM parameters[]) {

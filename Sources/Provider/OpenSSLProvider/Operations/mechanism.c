@@ -195,3 +195,50 @@ int mechanism_sign(struct signing_request request, EVP_PKEY_CTX *settings, size_
     *length = result.length;
     return 1;
 }
+
+/* MARK: Encryption */
+
+static CK_MECHANISM_TYPE encryption_mechanism(int padding) {
+    if (padding == RSA_PKCS1_OAEP_PADDING) return CKM_RSA_PKCS_OAEP;
+    return padding == RSA_NO_PADDING ? CKM_RSA_X_509 : CKM_RSA_PKCS;
+}
+
+/* An unknown hash stays 0, which the module refuses. */
+static int read_oaep(const struct provider *provider, EVP_PKEY_CTX *settings, CK_RSA_PKCS_OAEP_PARAMS *oaep) {
+    struct digest digest = {0}, mask = {0};
+    unsigned char *label = NULL;
+    int length = EVP_PKEY_CTX_get0_rsa_oaep_label(settings, &label);
+    if (length < 0 || EVP_PKEY_CTX_get_rsa_oaep_md_name(settings, digest.name, sizeof digest.name) <= 0 ||
+        EVP_PKEY_CTX_get_rsa_mgf1_md_name(settings, mask.name, sizeof mask.name) <= 0 || !identify(provider, &digest) ||
+        !identify(provider, &mask)) {
+        return 0;
+    }
+    const struct hash *hash = find_hash(digest.nid != NID_undef ? digest.nid : NID_sha1);
+    const struct hash *mask_hash = mask.nid != NID_undef ? find_hash(mask.nid) : hash;
+    *oaep = (CK_RSA_PKCS_OAEP_PARAMS){
+        hash != NULL ? hash->mechanism : 0, mask_hash != NULL ? mask_hash->mask : 0, CKZ_DATA_SPECIFIED, label,
+        (CK_ULONG)length};
+    return 1;
+}
+
+int mechanism_require_decryption(struct key *key, EVP_PKEY_CTX *settings) {
+    int padding = 0;
+    if (EVP_PKEY_CTX_get_rsa_padding(settings, &padding) <= 0) return 0;
+    CK_MECHANISM mechanism = {encryption_mechanism(padding), NULL, 0};
+    CK_RSA_PKCS_OAEP_PARAMS oaep;
+    if (mechanism.mechanism == CKM_RSA_PKCS_OAEP) {
+        if (!read_oaep(key->provider, settings, &oaep)) return 0;
+        mechanism.pParameter = &oaep;
+        mechanism.ulParameterLen = sizeof oaep;
+    }
+    CK_RV code = token_test_decryption(key->provider, &key->name, key->public_half, &key->private_half, &mechanism);
+    if (code == CKR_OK) return 1;
+    const char *remedy = "the module's log has the cause";
+    if (code == CKR_KEY_FUNCTION_NOT_PERMITTED) {
+        remedy = "it needs the operation DECRYPT for this padding: `kmsctl key update NAME --add-operations DECRYPT`";
+    } else if (code == CKR_MECHANISM_INVALID || code == CKR_MECHANISM_PARAM_INVALID) {
+        remedy = "use a padding that the KMS has for this key, usually rsa_padding_mode:oaep with rsa_oaep_md:sha256";
+    }
+    return raise_error(
+        key->provider, ERROR_DECRYPTION, "nothing was encrypted, because the key could not decrypt it; %s", remedy);
+}

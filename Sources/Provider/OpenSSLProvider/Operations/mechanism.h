@@ -15,4 +15,7 @@
  */
 int mechanism_sign(struct signing_request request, EVP_PKEY_CTX *settings, size_t *length);
 
+/* Fails unless the KMS would decrypt the result of `settings`, an encryption with this key's public half. */
+int mechanism_require_decryption(struct key *key, EVP_PKEY_CTX *settings);
+
 #endif

@@ -25,6 +25,7 @@ struct errand {
     /* The side that takes this releases it: the thread when it has a result, or the job when it gives up. */
     _Atomic(struct bell *) bell;
     atomic_int is_done;
+    int is_handshake;
     struct signing_request request;
     struct signing_result result;
     /* The request's input, context and signature. */
@@ -134,6 +135,7 @@ static void finish(struct errand *errand) {
 /* Runs on the module's thread. */
 static void run(void *data) {
     struct errand *errand = data;
+    if (errand->is_handshake && module_tasks()->version.minor >= 4) module_tasks()->note_handshake();
     if (atomic_load(&errand->bell) != NULL) signing_wait(&errand->request, &errand->result);
     /* The job says itself what went wrong: the error queue is that of this thread. */
     ERR_clear_error();
@@ -161,13 +163,17 @@ static void pause_job(ASYNC_WAIT_CTX *context, const struct bell *bell) {
     } while (eventfd_read(answer.fd, &rings) != 0 || !atomic_load(&bell->errand->is_done));
 }
 
-/* Pauses until our NGINX module starts this signature's batch. Returns the niceness, which is 0 for other servers. */
-static CK_ULONG wait_for_batch(ASYNC_WAIT_CTX *context) {
+/* Whether the job is a handshake of our NGINX module. Nothing tells what another program's job signs. */
+static int is_nginx_handshake(ASYNC_WAIT_CTX *context) {
     int status = ASYNC_WAIT_CTX_get_status(context);
-    if (status != KMS_JOB_BATCHING && status != KMS_JOB_CANCELLABLE) return 0;
+    return status == KMS_JOB_BATCHING || status == KMS_JOB_CANCELLABLE;
+}
+
+/* Pauses until our NGINX module starts this signature's batch. Returns the niceness. */
+static CK_ULONG wait_for_batch(ASYNC_WAIT_CTX *context) {
     ASYNC_WAIT_CTX_set_status(context, KMS_JOB_READY);
     ASYNC_pause_job();
-    status = ASYNC_WAIT_CTX_get_status(context);
+    int status = ASYNC_WAIT_CTX_get_status(context);
     return (status & ~KMS_JOB_MAX_NICENESS) == KMS_JOB_NICE ? status & KMS_JOB_MAX_NICENESS : 0;
 }
 
@@ -198,7 +204,8 @@ void paused_job_sign(const struct signing_request *request, struct signing_resul
         return;
     }
     ASYNC_WAIT_CTX *context = ASYNC_get_wait_ctx(ASYNC_get_current_job());
-    CK_ULONG niceness = wait_for_batch(context);
+    int is_handshake = is_nginx_handshake(context);
+    CK_ULONG niceness = is_handshake ? wait_for_batch(context) : 0;
     result->code = CKR_FUNCTION_CANCELED;
     if (is_cancelled(context)) return;
     struct bell *bell = find_bell(context);
@@ -208,6 +215,7 @@ void paused_job_sign(const struct signing_request *request, struct signing_resul
         result->system_error = bell == NULL ? errno : 0;
         return;
     }
+    errand->is_handshake = is_handshake;
     bell->errand = errand;
     /* The result belongs to the task from here on; it may be there before this call returns. */
     CK_RV refusal = begin(tasks, errand, niceness);

@@ -208,6 +208,7 @@ static int take_key(struct operation *operation, enum purpose purpose, void *key
     if (key != NULL) {
         key_release(operation->key);
         operation->key = key_retain(key);
+        key_settle(key);
     }
     end_settings(operation);
     return operation->key != NULL && operation->key->public_half != NULL;
@@ -235,6 +236,12 @@ static const struct pattern *begin_with_digest(
 
 static int can_sign(const struct operation *operation) {
     if (operation->key->is_private) return 1;
+    if (operation->key->is_placeholder) {
+        return raise_error(
+            operation->provider, ERROR_REFERENCE,
+            "the key file is an HSM's fake PEM file, and OpenSSL has read it as a real key; list our provider after"
+            " `default`, under the name kms");
+    }
     return raise_error(operation->provider, ERROR_SIGNATURE, "this is a public key, which cannot sign");
 }
 

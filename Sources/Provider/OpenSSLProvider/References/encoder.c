@@ -54,6 +54,7 @@ static int write_reference(BIO *output, const struct key *key, const struct key_
 
 static int encode(struct key *key, OSSL_CORE_BIO *to, int write(BIO *, const struct key *, const struct key_name *)) {
     if (key == NULL || !key->is_private || !key_is_found(key)) return 0;
+    key_settle(key);
     /* An HSM's reference and an engine's key ID have no label. */
     struct key_name name = key->name;
     char *label = name.label == NULL ? token_label(key->provider, &key->private_half) : NULL;
@@ -91,6 +92,7 @@ static int encode_public(
     (void)provider, (void)abstract, (void)selection, (void)passphrase, (void)passphrase_argument;
     const struct key *key = data;
     BIO *output = key != NULL && key->public_half != NULL ? BIO_new_from_core_bio(key->provider->library, to) : NULL;
+    if (output != NULL) key_settle(key);
     int is_done = output != NULL && i2d_PUBKEY_bio(output, key->public_half);
     BIO_free(output);
     return is_done;

@@ -178,3 +178,19 @@ EVP_PKEY *hardware_reference_read(
     PKCS8_PRIV_KEY_INFO_free(info);
     return key;
 }
+
+EVP_PKEY *hardware_reference_import(OSSL_LIB_CTX *library, const char *type, const OSSL_PARAM parameters[]) {
+    EVP_PKEY *pair = NULL;
+    EVP_PKEY_CTX *context = EVP_PKEY_CTX_new_from_name(library, type, NULL);
+    if (context != NULL && EVP_PKEY_fromdata_init(context) > 0) {
+        EVP_PKEY_fromdata(context, &pair, EVP_PKEY_KEYPAIR, (OSSL_PARAM *)parameters);
+    }
+    EVP_PKEY_CTX_free(context);
+    unsigned char *der = NULL;
+    int length = pair != NULL ? i2d_PrivateKey(pair, &der) : 0;
+    EVP_PKEY_free(pair);
+    if (length <= 0) return NULL;
+    EVP_PKEY *key = hardware_reference_read(library, type, ENCODING_TRADITIONAL, der, (size_t)length);
+    OPENSSL_clear_free(der, (size_t)length);
+    return key;
+}

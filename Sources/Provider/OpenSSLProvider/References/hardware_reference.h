@@ -2,6 +2,7 @@
 #ifndef KMS_HARDWARE_REFERENCE_H
 #define KMS_HARDWARE_REFERENCE_H
 
+#include <openssl/core.h>
 #include <openssl/types.h>
 #include <stddef.h>
 
@@ -16,5 +17,8 @@ enum key_encoding { ENCODING_TRADITIONAL, ENCODING_PKCS8 };
  */
 EVP_PKEY *hardware_reference_read(
     OSSL_LIB_CTX *library, const char *type, enum key_encoding encoding, const unsigned char *der, size_t length);
+
+/* The same for the parameters of a key pair. */
+EVP_PKEY *hardware_reference_import(OSSL_LIB_CTX *library, const char *type, const OSSL_PARAM parameters[]);
 
 #endif

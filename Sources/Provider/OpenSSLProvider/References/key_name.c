@@ -7,9 +7,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 void key_name_clear(struct key_name *name) {
     OPENSSL_free(name->token);
+    for (enum token_trait trait = 0; trait < TRAIT_COUNT; trait++) OPENSSL_free(name->traits[trait]);
     OPENSSL_free(name->label);
     OPENSSL_free(name->id);
     OPENSSL_free(name->public_key);
@@ -17,7 +19,28 @@ void key_name_clear(struct key_name *name) {
     *name = (struct key_name){0};
 }
 
+int key_name_selects_token(const struct key_name *name) {
+    for (enum token_trait trait = 0; trait < TRAIT_COUNT; trait++) {
+        if (name->traits[trait] != NULL) return 1;
+    }
+    return name->token != NULL || name->slot != 0;
+}
+
+/* Reads a slot ID, and moves `*text` past it. The module's slot IDs begin at 1, and 0 also means the first slot. */
+static int take_slot(const char **text, struct key_name *name) {
+    size_t digits = strspn(*text, "0123456789");
+    if (digits == 0 || digits > 9 || name->slot != 0) return 0;
+    name->slot = strtoul(*text, NULL, 10);
+    if (name->slot == 0) name->slot = 1;
+    *text += digits;
+    return 1;
+}
+
 /* MARK: URIs */
+
+static const char scheme[] = "pkcs11:";
+
+int key_name_is_uri(const char *text) { return strncasecmp(text, scheme, strlen(scheme)) == 0; }
 
 /* A value with its %XX replaced, and a zero byte behind it. NULL: it is wrong, or memory is short. */
 static unsigned char *decode(const char *text, size_t length, size_t *decoded_length) {
@@ -43,7 +66,7 @@ static unsigned char *decode(const char *text, size_t length, size_t *decoded_le
 }
 
 static int has_name(const char *attribute, size_t length, const char *name) {
-    return length > strlen(name) && memcmp(attribute, name, strlen(name)) == 0;
+    return length >= strlen(name) && memcmp(attribute, name, strlen(name)) == 0;
 }
 
 /* Sets a text that is not set yet to the value of an attribute, after a prefix. */
@@ -79,55 +102,81 @@ static int take_public_key(const char *attribute, size_t length, struct key_name
     return size > 0;
 }
 
-/* Attributes that are not named here say nothing about the key. Like libp11, the engine ignores `type`. */
-static int take_path_attribute(const char *attribute, size_t length, struct key_name *name) {
-    if (has_name(attribute, length, "type=") && !name->is_for_engine) {
-        return length == strlen("type=private") && memcmp(attribute, "type=private", length) == 0;
-    }
+/* Like libp11, the engine loads the private key that belongs to a certificate or a public key. */
+static int has_usable_type(const char *attribute, size_t length, const struct key_name *name) {
+    char *type = key_name_attribute_text(attribute, length);
+    int is_usable = type != NULL &&
+        (strcmp(type, "private") == 0 ||
+         (name->is_for_engine && (strcmp(type, "public") == 0 || strcmp(type, "cert") == 0)));
+    OPENSSL_free(type);
+    return is_usable;
+}
+
+static int take_slot_attribute(const char *attribute, size_t length, struct key_name *name) {
+    char *text = key_name_attribute_text(attribute, length);
+    const char *rest = text;
+    int is_taken = text != NULL && take_slot(&rest, name) && *rest == '\0';
+    OPENSSL_free(text);
+    return is_taken;
+}
+
+/* The module reads the file of a PIN itself. */
+static int take_pin(const char *attribute, size_t length, struct key_name *name) {
+    if (!name->is_for_engine || strchr(attribute, '=') == attribute + length - 1) return 1;
+    int is_path = has_name(attribute, length, "pin-source=") && !has_name(attribute, length, "pin-source=file:");
+    return take_text(attribute, length, is_path ? "file:" : "", &name->pin);
+}
+
+/* An unknown attribute is an error, because it may be a misspelled restriction (RFC 7512, section 2.5). */
+static int take(const char *attribute, size_t length, struct key_name *name) {
+    static const char *const traits[TRAIT_COUNT] = {
+        [TRAIT_SERIAL] = "serial=",
+        [TRAIT_MODEL] = "model=",
+        [TRAIT_MANUFACTURER] = "manufacturer=",
+        [TRAIT_SLOT_DESCRIPTION] = "slot-description=",
+        [TRAIT_SLOT_MANUFACTURER] = "slot-manufacturer=",
+        [TRAIT_LIBRARY_DESCRIPTION] = "library-description=",
+        [TRAIT_LIBRARY_MANUFACTURER] = "library-manufacturer=",
+        [TRAIT_LIBRARY_VERSION] = "library-version="};
+    if (length == 0) return 1;
     if (has_name(attribute, length, "id=")) {
         if (name->id != NULL) return 0;
-        name->id = decode(attribute + 3, length - 3, &name->id_length);
-        return name->id != NULL;
+        return length == 3 || (name->id = decode(attribute + 3, length - 3, &name->id_length)) != NULL;
     }
     if (has_name(attribute, length, "token=")) return take_text(attribute, length, "", &name->token);
     if (has_name(attribute, length, "object=")) return take_text(attribute, length, "", &name->label);
-    return 1;
-}
-
-/* libp11 accepts these in the path and in the query. The module reads the file of a PIN itself. */
-static int take_pin(const char *attribute, size_t length, struct key_name *name) {
-    if (has_name(attribute, length, "pin-value=") || has_name(attribute, length, "pin-source=file:")) {
-        return take_text(attribute, length, "", &name->pin);
+    if (has_name(attribute, length, "slot-id=")) return take_slot_attribute(attribute, length, name);
+    if (has_name(attribute, length, "x-public-key=")) return take_public_key(attribute, length, name);
+    if (has_name(attribute, length, "type=") || has_name(attribute, length, "object-type=")) {
+        return has_usable_type(attribute, length, name);
     }
-    return !has_name(attribute, length, "pin-source=") || take_text(attribute, length, "file:", &name->pin);
-}
-
-static int take(const char *attribute, size_t length, int is_query, struct key_name *name) {
-    if (!is_query && !take_path_attribute(attribute, length, name)) return 0;
-    if (name->is_for_engine) return take_pin(attribute, length, name);
-    return !is_query || !has_name(attribute, length, "x-public-key=") || take_public_key(attribute, length, name);
-}
-
-static int parse_uri(const char *uri, size_t length, struct key_name *name) {
-    if (!has_name(uri, length, "pkcs11:")) return 0;
-    int is_query = 0;
-    for (size_t start = strlen("pkcs11:"), end = start; start < length; start = ++end) {
-        while (end < length && uri[end] != ';' && uri[end] != (is_query ? '&' : '?')) end++;
-        if (!take(uri + start, end - start, is_query, name)) return 0;
-        if (end < length && uri[end] == '?') is_query = 1;
+    if (has_name(attribute, length, "pin-value=") || has_name(attribute, length, "pin-source=")) {
+        return take_pin(attribute, length, name);
     }
-    return 1;
-}
-
-static int finish(int is_parsed, struct key_name *name) {
-    if (is_parsed && (name->label != NULL || name->id != NULL)) return 1;
-    key_name_clear(name);
+    for (enum token_trait trait = 0; trait < TRAIT_COUNT; trait++) {
+        if (has_name(attribute, length, traits[trait])) return take_text(attribute, length, "", &name->traits[trait]);
+    }
     return 0;
+}
+
+/* As in libp11, each attribute can stand in the path or in the query. */
+static int parse_uri(const char *uri, size_t length, struct key_name *name) {
+    if (length < strlen(scheme) || !key_name_is_uri(uri)) return 0;
+    for (size_t start = strlen(scheme), end = start; start < length; start = ++end) {
+        while (end < length && uri[end] != ';' && uri[end] != '?' && uri[end] != '&') end++;
+        if (!take(uri + start, end - start, name)) return 0;
+    }
+    return 1;
+}
+
+static int finish(int is_valid, struct key_name *name) {
+    if (!is_valid) key_name_clear(name);
+    return is_valid;
 }
 
 int key_name_parse(const char *uri, size_t length, struct key_name *name) {
     *name = (struct key_name){0};
-    return finish(parse_uri(uri, length, name), name);
+    return finish(parse_uri(uri, length, name) && (name->label != NULL || name->id != NULL), name);
 }
 
 static size_t length_of(const char *text) { return text != NULL ? strlen(text) : 0; }
@@ -170,30 +219,29 @@ static int skip(const char **text, const char *prefix) {
     return 1;
 }
 
-/* A slot ID and the separator after it. The module's slot IDs begin at 1, and 0 also means the first slot. */
-static int take_slot(const char **text, char separator, struct key_name *name) {
-    size_t digits = strspn(*text, "0123456789");
-    if (digits == 0 || digits > 9 || (*text)[digits] != separator) return 0;
-    name->slot = strtoul(*text, NULL, 10);
-    if (name->slot == 0) name->slot = 1;
-    *text += digits + 1;
-    return 1;
-}
-
+/* As in libp11, a last single digit is a byte of its own. No digits mean any key. */
 static int take_hexadecimal_id(const char *text, struct key_name *name) {
     size_t digits = strlen(text);
-    if (digits == 0 || digits % 2 != 0 || strspn(text, "0123456789abcdefABCDEF") != digits) return 0;
-    name->id = OPENSSL_malloc(digits / 2);
-    return name->id != NULL && OPENSSL_hexstr2buf_ex(name->id, digits / 2, &name->id_length, text, '\0');
+    if (strspn(text, "0123456789abcdefABCDEF") != digits) return 0;
+    if (digits == 0) return 1;
+    name->id_length = (digits + 1) / 2;
+    name->id = OPENSSL_zalloc(name->id_length);
+    for (size_t index = 0; name->id != NULL && index < digits; index++) {
+        unsigned char *byte = &name->id[index / 2];
+        *byte = (unsigned char)(*byte << 4 | OPENSSL_hexchar2int((unsigned char)text[index]));
+    }
+    return name->id != NULL;
 }
 
 static int parse_libp11(const char *text, struct key_name *name) {
-    if (has_name(text, strlen(text), "pkcs11:")) return parse_uri(text, strlen(text), name);
+    if (key_name_is_uri(text)) return parse_uri(text, strlen(text), name);
     int has_slot = skip(&text, "slot_");
-    if (has_slot && !take_slot(&text, '-', name)) return 0;
+    if (has_slot && !take_slot(&text, name)) return 0;
+    if (has_slot && !skip(&text, "-")) return text[0] == '\0';
     if (skip(&text, "label_")) return text[0] != '\0' && (name->label = OPENSSL_strdup(text)) != NULL;
     if (skip(&text, "id_")) return take_hexadecimal_id(text, name);
-    if (has_slot || (strchr(text, ':') != NULL && !take_slot(&text, ':', name))) return 0;
+    if (has_slot || text[0] == '\0') return 0;
+    if (strchr(text, ':') != NULL && !(take_slot(&text, name) && skip(&text, ":"))) return 0;
     return take_hexadecimal_id(text, name);
 }
 

@@ -12,6 +12,7 @@
 #include "../errors.h"
 #include "../host_version.h"
 #include "../key.h"
+#include "../public_key.h"
 #include "store.h"
 
 static const char scheme[] = "kms:";
@@ -22,7 +23,7 @@ struct address {
     /* An OSSL_STORE_INFO_ type, or 0: then the public key follows the private key, as BIND needs it. */
     int expected;
     struct key *next;
-    /* Has neither label nor id if the engine's key ID is invalid. */
+    int is_invalid;
     struct key_name name;
 };
 
@@ -40,9 +41,11 @@ static void *open_address(void *provider, const char *uri) {
     return NULL;
 }
 
-static struct key *public_key_of(const struct key *key) {
+static struct key *public_key_of(struct key *key) {
     struct key *copy = key_new(key->provider, key->kind);
-    if (copy != NULL && EVP_PKEY_up_ref(key->public_half)) copy->public_half = key->public_half;
+    if (copy == NULL) return NULL;
+    if (EVP_PKEY_up_ref(key->public_half)) copy->public_half = key->public_half;
+    copy->pair = key_retain(key);
     return copy;
 }
 
@@ -99,15 +102,24 @@ static int load(
     address->next = NULL;
     if (next != NULL) return hand_over_key(next, callback, argument);
     address->is_loaded = 1;
-    if (address->name.label == NULL && address->name.id == NULL) {
+    if (address->is_invalid) {
         /* The key ID can contain a PIN, so the message does not repeat it. */
         return raise_error(
             address->provider, ERROR_KEY_ID,
-            "the engine's key ID is invalid; write label_NAME, id_HEX, slot_1-label_NAME or a pkcs11: URI with object"
-            " or id, as `kmsctl key show NAME` prints it");
+            "the engine's key ID is invalid; write label_NAME, id_HEX, slot_1-label_NAME or a pkcs11: URI, as"
+            " `kmsctl key show NAME` prints it; each attribute of a URI must be spelled as in RFC 7512, and occur"
+            " once");
     }
     struct reference reference = {.name = address->name};
     address->name = (struct key_name){0};
+    if (reference.name.public_key != NULL) {
+        reference.public_half =
+            public_key_read(address->provider->library, reference.name.public_key, reference.name.public_key_length);
+    }
+    if (reference.name.public_key != NULL && reference.public_half == NULL) {
+        reference_clear(&reference);
+        return raise_error(address->provider, ERROR_KEY_ID, "the URI's x-public-key is not a public key; omit it");
+    }
     struct key *key = key_find(address->provider, &reference);
     if (key == NULL) return 0;
     if (address->expected == OSSL_STORE_INFO_CERT) return hand_over_certificate(key, callback, argument);
@@ -151,7 +163,8 @@ static int set_parameters(void *address, const OSSL_PARAM parameters[]) {
     if (expected != NULL && !OSSL_PARAM_get_int(expected, &((struct address *)address)->expected)) return 0;
     if (key_id == NULL) return 1;
     key_name_clear(name);
-    if (!key_name_parse_for_engine(key_id, name) || name->pin != NULL || pin == NULL || pin[0] == '\0') return 1;
+    ((struct address *)address)->is_invalid = !key_name_parse_for_engine(key_id, name);
+    if (((struct address *)address)->is_invalid || name->pin != NULL || pin == NULL || pin[0] == '\0') return 1;
     name->pin = OPENSSL_strdup(pin);
     return name->pin != NULL;
 }

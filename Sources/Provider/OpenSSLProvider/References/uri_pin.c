@@ -29,17 +29,17 @@ static int is_kms_credential(const char *pin) {
 }
 
 /* Only a regular file is read: the content of a pipe would be lost to the token that needs it. */
-static int has_kms_credential(const char *source) {
+static char *read_pin(const char *source) {
     const char *path = has_prefix(source, "file:") ? source + strlen("file:") : source;
     struct stat about;
-    if (stat(path, &about) != 0 || !S_ISREG(about.st_mode)) return 0;
+    if (stat(path, &about) != 0 || !S_ISREG(about.st_mode)) return NULL;
     int file = open(path, O_RDONLY | O_CLOEXEC);
-    if (file < 0) return 0;
-    char start[2 * MAX_PASSWORD] = "";
-    int is_credential = read(file, start, sizeof start - 1) > 0 && is_kms_credential(start);
+    if (file < 0) return NULL;
+    enum { MAX_PIN = 8192 };
+    char *start = OPENSSL_zalloc(MAX_PIN + 1);
+    if (start != NULL && read(file, start, MAX_PIN) <= 0) start[0] = '\0';
     close(file);
-    OPENSSL_cleanse(start, sizeof start);
-    return is_credential;
+    return start;
 }
 
 static void clear_text(char *text) {
@@ -47,13 +47,14 @@ static void clear_text(char *text) {
 }
 
 static int take_attribute(const char *attribute, size_t length, struct uri_pin *pin) {
-    if (has_prefix(attribute, "token=")) pin->names_token = 1;
     int is_value = has_prefix(attribute, "pin-value=");
     if (!is_value && !has_prefix(attribute, "pin-source=")) return 1;
     char *text = key_name_attribute_text(attribute, length);
     if (text == NULL) return 0;
     if (pin->kind != URI_WITH_KMS_CREDENTIAL) {
-        int is_credential = is_value ? is_kms_credential(text) : has_kms_credential(text);
+        clear_text(pin->content);
+        pin->content = is_value ? OPENSSL_strdup(text) : read_pin(text);
+        int is_credential = pin->content != NULL && is_kms_credential(pin->content);
         pin->kind = is_credential ? URI_WITH_KMS_CREDENTIAL : URI_WITH_PASSWORD;
     }
     clear_text(is_value ? pin->value : text);
@@ -68,7 +69,7 @@ int uri_pin_split(const char *uri, struct uri_pin *pin) {
     int is_query = 0;
     int has_query = 0;
     for (const char *attribute = uri + strlen("pkcs11:"); *attribute != '\0';) {
-        size_t length = strcspn(attribute, is_query ? ";&" : ";?");
+        size_t length = strcspn(attribute, ";?&");
         if (!take_attribute(attribute, length, pin)) {
             uri_pin_clear(pin);
             return 0;
@@ -89,16 +90,9 @@ int uri_pin_split(const char *uri, struct uri_pin *pin) {
     return 1;
 }
 
-void uri_pin_hide(char *uri) {
-    static const char name[] = "pin-value=";
-    for (char *value = strstr(uri, name); value != NULL; value = strstr(value, name)) {
-        value += strlen(name);
-        memset(value, '*', strcspn(value, ";?&"));
-    }
-}
-
 void uri_pin_clear(struct uri_pin *pin) {
     clear_text(pin->value);
+    clear_text(pin->content);
     OPENSSL_free(pin->rest);
     *pin = (struct uri_pin){0};
 }

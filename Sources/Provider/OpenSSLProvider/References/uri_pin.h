@@ -11,7 +11,8 @@ struct uri_pin {
         /* A password, which can belong to another token. */
         URI_WITH_PASSWORD,
     } kind;
-    int names_token;
+    /* The PIN from `pin-value`, or the start of the file of `pin-source`; NULL if it is unknown. */
+    char *content;
     /* The decoded `pin-value`, or NULL. */
     char *value;
     /* The URI without `pin-value`. */
@@ -21,8 +22,6 @@ struct uri_pin {
 /* `uri` begins with "pkcs11:". Returns 0 if a PIN has an invalid escape, or memory is short. */
 int uri_pin_split(const char *uri, struct uri_pin *pin);
 
-/* Overwrites each `pin-value` with asterisks. */
-void uri_pin_hide(char *uri);
 
 void uri_pin_clear(struct uri_pin *pin);
 

@@ -55,6 +55,11 @@ const struct kms_tasks *module_tasks(void) { return atomic_load(&tasks); }
 
 const struct kms_loading *module_loading(void) { return atomic_load(&loading); }
 
+const struct kms_loading *module_loading_since(CK_BYTE minor) {
+    const struct kms_loading *offered = module_loading();
+    return offered != NULL && offered->version.major == 1 && offered->version.minor >= minor ? offered : NULL;
+}
+
 static const void *find_interface(void *library, const char *name) {
     CK_C_GetInterface get_interface = (CK_C_GetInterface)dlsym(library, "C_GetInterface");
     CK_INTERFACE *found = NULL;

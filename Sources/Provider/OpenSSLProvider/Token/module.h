@@ -20,6 +20,9 @@ const struct kms_tasks *module_tasks(void);
 /* The functions for loading keys; NULL when the loaded module has none. */
 const struct kms_loading *module_loading(void);
 
+/* NULL also if the interface is older than version 1.MINOR. */
+const struct kms_loading *module_loading_since(CK_BYTE minor);
+
 /* After somebody else in the process called C_Finalize. */
 CK_RV module_initialise(CK_FUNCTION_LIST *functions);
 

@@ -29,20 +29,23 @@ static int is_denied(const struct kms_observed_key *key) {
 
 const struct kms_key_observation key_observation = {observe, module_is_loaded, get_settings, is_denied};
 
-/* NULL if the module is too old. */
-static const struct kms_loading *refreshable_module(void) {
-    const struct kms_loading *loading = module_loading();
-    return loading != NULL && loading->version.major == 1 && loading->version.minor >= 1 ? loading : NULL;
+static int is_unusable(const struct kms_observed_key *key) {
+    const struct kms_loading *loading = module_loading_since(3);
+    return loading != NULL && loading->is_unusable(key->slot, key->public_key, key->public_key_length);
 }
 
+const struct kms_key_state key_state = {is_unusable};
+
 /* NULL without an observer. Keys then load as in any other program. */
-static const struct kms_loading *observed_module(void) { return current.observer != NULL ? refreshable_module() : NULL; }
+static const struct kms_loading *observed_module(void) {
+    return current.observer != NULL ? module_loading_since(1) : NULL;
+}
 
 /* The slots whose last search had no observer, by position. No slot has the ID 0. */
 static _Atomic CK_SLOT_ID unobserved_slots[MAX_SLOTS];
 
 void observer_refresh_unobserved(void) {
-    const struct kms_loading *loading = refreshable_module();
+    const struct kms_loading *loading = module_loading_since(1);
     if (loading == NULL) return;
     for (CK_ULONG position = 0; position < MAX_SLOTS; position++) {
         CK_SLOT_ID slot = unobserved_slots[position];

@@ -6,6 +6,7 @@
 #include "token_status.h"
 
 extern const struct kms_key_observation key_observation;
+extern const struct kms_key_state key_state;
 
 /* Refreshes a slot once for each observer, and repeats the result. `position` is its index in the slot list. */
 CK_RV observer_refresh(CK_SLOT_ID slot, CK_ULONG position);

@@ -8,6 +8,7 @@
 #include "module.h"
 #include "observer.h"
 #include "../public_key.h"
+#include "token_choice.h"
 #include "token_login.h"
 #include "token_search.h"
 
@@ -25,20 +26,10 @@ struct lookup {
 
 static const struct token_status success = {TOKEN_OK, CKR_OK};
 
-/* Labels are padded with spaces. */
-static int is_token(CK_FUNCTION_LIST *functions, CK_SLOT_ID slot, const char *label) {
-    CK_TOKEN_INFO info;
-    size_t length = strlen(label);
-    if (length > sizeof info.label || functions->C_GetTokenInfo(slot, &info) != CKR_OK) return 0;
-    if (memcmp(info.label, label, length) != 0) return 0;
-    while (length < sizeof info.label && info.label[length] == ' ') length++;
-    return length == sizeof info.label;
-}
-
 /* Asks the module whether the lookup can wait for the first signature. If so, the public half is set. */
 static int postpone(const struct lookup *lookup, CK_SLOT_ID slot) {
-    if (lookup->loading == NULL) return 0;
     const struct key_name *name = lookup->name;
+    if (lookup->loading == NULL || name->means_any_version || (name->label == NULL && name->id == NULL)) return 0;
     /* On the heap, because lookups also run on small stacks. */
     enum { MAX_PUBLIC_KEY = 8192 };
     CK_BYTE *found = OPENSSL_malloc(MAX_PUBLIC_KEY);
@@ -82,15 +73,10 @@ static struct token_status find_in_slot(const struct lookup *lookup, CK_SLOT_ID 
     return success;
 }
 
-/* NULL if the module is too old to have fallbacks. */
-static const struct kms_loading *fallbacks(void) {
-    const struct kms_loading *loading = module_loading();
-    return loading != NULL && loading->version.major == 1 && loading->version.minor >= 2 ? loading : NULL;
-}
-
 /* During an outage, a signature can do without the lookup if the slot has a fallback. */
 static int use_placeholder(const struct lookup *lookup, CK_SLOT_ID slot) {
-    if (!lookup->is_for_signature || fallbacks() == NULL || atomic_load(&lookup->key->is_refused)) return 0;
+    const struct kms_loading *loading = module_loading_since(2);
+    if (!lookup->is_for_signature || loading == NULL || atomic_load(&lookup->key->is_refused)) return 0;
     unsigned char *der = NULL;
     int length = i2d_PUBKEY(*lookup->public_half, &der);
     if (length <= 0) return 0;
@@ -100,7 +86,7 @@ static int use_placeholder(const struct lookup *lookup, CK_SLOT_ID slot) {
         .id_length = lookup->name->id_length,
         .public_key = der,
         .public_key_length = (CK_ULONG)length};
-    CK_OBJECT_HANDLE object = fallbacks()->get_placeholder(slot, &key);
+    CK_OBJECT_HANDLE object = loading->get_placeholder(slot, &key);
     OPENSSL_free(der);
     if (object == CK_INVALID_HANDLE) return 0;
     atomic_store(&lookup->key->slot, slot);
@@ -125,23 +111,35 @@ static CK_RV list_slots(CK_FUNCTION_LIST *functions, CK_SLOT_ID *slots, CK_ULONG
     return code == CKR_OK ? functions->C_GetSlotList(CK_TRUE, slots, count) : code;
 }
 
+/* Writes the positions of the slots that the name selects, and returns their number. */
+static CK_ULONG choose_slots(const struct lookup *lookup, const CK_SLOT_ID *slots, CK_ULONG count, CK_BYTE *positions) {
+    CK_ULONG chosen = 0;
+    for (CK_ULONG position = 0; position < count; position++) {
+        if (token_is_chosen(lookup->functions, slots, count, slots[position], lookup->name)) {
+            positions[chosen++] = (CK_BYTE)position;
+        }
+    }
+    return chosen;
+}
+
 /* A slot's failure is reported only if no other slot has the key. */
 static struct token_status find(const struct lookup *lookup) {
     const struct key_name *name = lookup->name;
     CK_SLOT_ID slots[MAX_SLOTS];
+    CK_BYTE positions[MAX_SLOTS];
     CK_ULONG count = MAX_SLOTS;
     CK_RV code = list_slots(lookup->functions, slots, &count);
     if (code != CKR_OK) return (struct token_status){TOKEN_MODULE_FAILED, code};
+    CK_ULONG chosen = choose_slots(lookup, slots, count, positions);
+    if (chosen > 1 && name->label == NULL && name->id == NULL && *lookup->public_half == NULL) {
+        return (struct token_status){TOKEN_SEVERAL_KEYS, CKR_OK};
+    }
     struct token_status result = {count > 0 ? TOKEN_NO_SLOT : TOKEN_NO_ENDPOINT, CKR_OK};
     /* The slots that were searched move to the start of the list. */
     CK_ULONG searched = 0;
-    for (CK_ULONG position = 0; position < count && result.kind != TOKEN_OK; position++) {
-        CK_SLOT_ID slot = slots[position];
-        if (name->slot != 0 && name->slot != slot) continue;
-        if (name->token != NULL && !is_token(lookup->functions, slot, name->token)) continue;
-        if (name->slot == 0 && name->token == NULL && fallbacks() != NULL && fallbacks()->is_fallback(slot)) continue;
-        slots[searched++] = slot;
-        struct token_status status = find_or_postpone(lookup, slot, position);
+    for (; searched < chosen && result.kind != TOKEN_OK; searched++) {
+        slots[searched] = slots[positions[searched]];
+        struct token_status status = find_or_postpone(lookup, slots[searched], positions[searched]);
         if (status.kind == TOKEN_OK || result.kind == TOKEN_NO_SLOT || result.kind == TOKEN_NO_KEY) result = status;
     }
     if (result.code != CKR_DEVICE_ERROR) atomic_store(&lookup->key->is_refused, result.kind != TOKEN_OK);
@@ -156,7 +154,7 @@ int token_load(
     if (ASYNC_get_current_job() != NULL) {
         /* A server loads this key during a handshake. A lookup would block it here, but not with the signature. */
         if (name->public_key != NULL) return 1;
-    } else if (name->label != NULL || name->id != NULL) {
+    } else if (name->label != NULL || name->id != NULL || name->is_for_engine) {
         lookup.loading = module_loading();
     }
     struct token_status status = find(&lookup);
@@ -181,6 +179,24 @@ char *token_label(const struct provider *provider, const struct token_key *key) 
     CK_RV code = functions->C_GetAttributeValue(session, atomic_load(&key->object), &label, 1);
     functions->C_CloseSession(session);
     return code == CKR_OK && label.ulValueLen > 0 ? OPENSSL_strndup(text, label.ulValueLen) : NULL;
+}
+
+CK_RV token_test_decryption(
+    const struct provider *provider, const struct key_name *name, EVP_PKEY *public_half, struct token_key *key,
+    CK_MECHANISM *mechanism) {
+    CK_FUNCTION_LIST *functions = module_functions(provider);
+    if (functions == NULL) return CKR_CRYPTOKI_NOT_INITIALIZED;
+    struct token_status status = find(&(struct lookup){provider, functions, name, &public_half, key, NULL, 0});
+    if (status.kind != TOKEN_OK) {
+        token_status_explain(provider, name, status);
+        return CKR_KEY_HANDLE_INVALID;
+    }
+    CK_SESSION_HANDLE session;
+    CK_RV code = functions->C_OpenSession(atomic_load(&key->slot), CKF_SERIAL_SESSION, NULL, NULL, &session);
+    if (code != CKR_OK) return code;
+    code = functions->C_DecryptInit(session, mechanism, atomic_load(&key->object));
+    functions->C_CloseSession(session);
+    return code;
 }
 
 void token_release(const struct provider *provider, struct token_key *key) {

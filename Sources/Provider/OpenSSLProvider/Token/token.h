@@ -39,6 +39,11 @@ char *token_label(const struct provider *provider, const struct token_key *key);
 unsigned char *token_certificate(
     const struct provider *provider, const struct token_key *key, const EVP_PKEY *public_half, size_t *length);
 
+/* Looks up a loaded key, and returns what C_DecryptInit says to this mechanism. */
+CK_RV token_test_decryption(
+    const struct provider *provider, const struct key_name *name, EVP_PKEY *public_half, struct token_key *key,
+    CK_MECHANISM *mechanism);
+
 void token_release(const struct provider *provider, struct token_key *key);
 
 #endif

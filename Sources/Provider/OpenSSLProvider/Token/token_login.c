@@ -29,8 +29,7 @@ struct token_status token_login(
         if (name->pin == NULL && is_hsm_password(pin)) return (struct token_status){TOKEN_HSM_PIN, CKR_OK};
     }
     if (pin[0] == '\0' && !has_credential_of_its_own(functions, slot)) {
-        int is_selected = name->token != NULL || name->slot != 0;
-        if (!is_selected || name->pin == NULL) return (struct token_status){TOKEN_NO_PIN, CKR_OK};
+        if (!key_name_selects_token(name) || name->pin == NULL) return (struct token_status){TOKEN_NO_PIN, CKR_OK};
         pin = name->pin;
     }
     CK_RV code = functions->C_Login(session, CKU_USER, pin[0] == '\0' ? NULL : (CK_BYTE *)pin, strlen(pin));

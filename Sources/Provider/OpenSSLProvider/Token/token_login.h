@@ -4,7 +4,8 @@
 
 #include "token_status.h"
 
-enum { MAX_SLOTS = 64 };
+/* The module has the same limit. */
+enum { MAX_SLOTS = 256 };
 
 /* Logs in to the token of a session, for a key of this name. */
 struct token_status token_login(

@@ -8,15 +8,16 @@
 #include <string.h>
 
 #include "../public_key.h"
+#include "module.h"
 
 enum { MOST_OF_ONE_NAME = 64 };
 
-/* Private keys with up to three further attributes. */
+/* Private keys with up to four further attributes. */
 static CK_ULONG find_objects(
     CK_FUNCTION_LIST *functions, CK_SESSION_HANDLE session, const CK_ATTRIBUTE *attributes, CK_ULONG attribute_count,
     CK_OBJECT_HANDLE *objects, CK_ULONG most, CK_RV *result) {
     CK_OBJECT_CLASS private_key = CKO_PRIVATE_KEY;
-    CK_ATTRIBUTE template[4] = {{CKA_CLASS, &private_key, sizeof private_key}};
+    CK_ATTRIBUTE template[5] = {{CKA_CLASS, &private_key, sizeof private_key}};
     memcpy(template + 1, attributes, attribute_count * sizeof *attributes);
     CK_ULONG count = 0;
     *result = functions->C_FindObjectsInit(session, template, 1 + attribute_count);
@@ -43,11 +44,12 @@ static EVP_PKEY *read_public_half(
     return key;
 }
 
-/* Writes up to two attributes, and returns their number. */
+/* Writes up to three attributes, and returns their number. */
 static CK_ULONG name_attributes(const struct key_name *name, CK_ATTRIBUTE *attributes) {
     CK_ULONG count = 0;
     if (name->label != NULL) attributes[count++] = (CK_ATTRIBUTE){CKA_LABEL, name->label, strlen(name->label)};
     if (name->id != NULL) attributes[count++] = (CK_ATTRIBUTE){CKA_ID, name->id, name->id_length};
+    if (name->means_any_version) attributes[count++] = (CK_ATTRIBUTE){CKA_KMS_ANY_VERSION, NULL, 0};
     return count;
 }
 
@@ -56,10 +58,12 @@ static CK_OBJECT_HANDLE find_by_name(
     const struct provider *provider, CK_FUNCTION_LIST *functions, CK_SESSION_HANDLE session,
     const struct key_name *name, EVP_PKEY **public_half, struct oid *unreadable, CK_RV *result) {
     CK_OBJECT_HANDLE objects[MOST_OF_ONE_NAME];
-    CK_ATTRIBUTE attributes[2];
+    CK_ATTRIBUTE attributes[3];
     CK_ULONG count = name_attributes(name, attributes);
     count = find_objects(functions, session, attributes, count, objects, MOST_OF_ONE_NAME, result);
-    for (CK_ULONG index = 0; index < count; index++) {
+    for (CK_ULONG tried = 0; tried < count; tried++) {
+        /* Of several keys with one ID, libp11 takes the last. The module orders those with one label for both. */
+        CK_ULONG index = name->label != NULL ? tried : count - 1 - tried;
         EVP_PKEY *key = read_public_half(provider, functions, session, objects[index], unreadable);
         if (key == NULL) continue;
         if (*public_half == NULL) {
@@ -96,7 +100,7 @@ static CK_OBJECT_HANDLE find_by_public_half(
     if (length > 0) {
         attribute.pValue = value;
         attribute.ulValueLen = (CK_ULONG)length;
-        CK_ATTRIBUTE attributes[3] = {attribute};
+        CK_ATTRIBUTE attributes[4] = {attribute};
         CK_ULONG count = 1 + (name == NULL ? 0 : name_attributes(name, attributes + 1));
         if (find_objects(functions, session, attributes, count, &object, 1, result) == 0) object = CK_INVALID_HANDLE;
     } else {
@@ -113,13 +117,22 @@ struct token_status token_search(
     struct oid unreadable = {""};
     *object = CK_INVALID_HANDLE;
     int has_name = name->label != NULL || name->id != NULL;
+    if (!has_name && *public_half == NULL) {
+        CK_OBJECT_HANDLE two[2];
+        if (find_objects(functions, session, &(CK_ATTRIBUTE){0}, 0, two, 2, &result) > 1) {
+            return (struct token_status){TOKEN_SEVERAL_KEYS, CKR_OK};
+        }
+        has_name = 1;
+    }
     if (has_name && *public_half != NULL) {
         *object = find_by_public_half(functions, session, name, *public_half, &result);
     }
-    if (*object == CK_INVALID_HANDLE && result == CKR_OK && has_name) {
+    /* Another key with the same public half is no version of this one. */
+    int searches_on = !name->means_any_version;
+    if (*object == CK_INVALID_HANDLE && result == CKR_OK && searches_on && has_name) {
         *object = find_by_name(provider, functions, session, name, public_half, &unreadable, &result);
     }
-    if (*object == CK_INVALID_HANDLE && result == CKR_OK && *public_half != NULL) {
+    if (*object == CK_INVALID_HANDLE && result == CKR_OK && searches_on && *public_half != NULL) {
         *object = find_by_public_half(functions, session, NULL, *public_half, &result);
     }
     if (result != CKR_OK) return (struct token_status){TOKEN_SEARCH_FAILED, result};

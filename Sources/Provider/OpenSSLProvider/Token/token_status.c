@@ -81,6 +81,7 @@ static int explain_search(const struct provider *provider, const struct key_name
 
 static int explain_missing_key(const struct provider *provider, const struct key_name *name) {
     if (name->label == NULL && name->id == NULL) {
+        if (name->is_for_engine) return raise_error(provider, ERROR_KEY, "the app sees no private key at all");
         return raise_error(
             provider, ERROR_KEY,
             "the app sees no private key that matches the public key in the key file; import the key, or put the key"
@@ -101,6 +102,12 @@ static int explain_missing_key(const struct provider *provider, const struct key
 }
 
 static int explain_missing_slot(const struct provider *provider, const struct key_name *name) {
+    for (enum token_trait trait = 0; trait < TRAIT_COUNT; trait++) {
+        if (name->traits[trait] == NULL) continue;
+        return raise_error(
+            provider, ERROR_TOKEN,
+            "no token of the module has all attributes of the URI; `kmsctl key show NAME` prints the key's URI");
+    }
     if (name->token == NULL) {
         return raise_error(
             provider, ERROR_TOKEN, "the module has no slot %lu; `kmsctl key show NAME` prints the key's URI", name->slot);
@@ -116,6 +123,10 @@ int token_status_explain(const struct provider *provider, const struct key_name 
     switch (status.kind) {
         case TOKEN_OK: break;
         case TOKEN_NO_KEY: return explain_missing_key(provider, name);
+        case TOKEN_SEVERAL_KEYS:
+            return raise_error(
+                provider, ERROR_KEY,
+                "the engine's key ID names no key, and there may be several; add object=NAME, or write label_NAME");
         case TOKEN_NO_SLOT: return explain_missing_slot(provider, name);
         case TOKEN_LOGIN_FAILED: return explain_login(provider, name, status.code);
         case TOKEN_SEARCH_FAILED: return explain_search(provider, name, status.code);

@@ -11,7 +11,9 @@ struct token_status {
     enum {
         TOKEN_OK,
         TOKEN_NO_KEY,
-        /* No slot has the label or ID in the key's name. */
+        /* The name has no label and no ID, and matches several keys or tokens. */
+        TOKEN_SEVERAL_KEYS,
+        /* No slot has the attributes in the key's name. */
         TOKEN_NO_SLOT,
         TOKEN_NO_ENDPOINT,
         TOKEN_NO_PIN,
