@@ -157,8 +157,8 @@ API_KEY = base64.b64encode(b"11111111-2222-3333-4444-555555555555:" + b"a-long-s
         ({"backend": "openbao"}, "s." + API_KEY),
         ({"backend": "openbao", "auth": "userpass"}, "web:" + API_KEY),
         ({"backend": "openbao", "auth": "jwt"}, "a.b." + API_KEY),
-        (AZURE, API_KEY),
-        (GOOGLE, API_KEY),
+        (AZURE, "a.b." + API_KEY),
+        (GOOGLE, "ya29." + API_KEY),
     ],
     ids=["fortanix", "token", "userpass", "jwt", "azure", "google"],
 )

@@ -152,6 +152,7 @@ def test_one_version_of_a_key_is_not_deleted(host, server):
     """Transit would delete all versions."""
     server.ask("POST", "transit/keys/versions", {"type": "ecdsa-p256"})
     server.ask("POST", "transit/keys/versions/rotate")
+    server.ask("POST", "transit/keys/versions/config", {"deletion_allowed": True})
     for version in (1, 2):
         (key,) = host.find(id=f"versions/{version}".encode().hex(), kind=PRIVATE)
         with pytest.raises(ck.Refused, match="CKR_FUNCTION_NOT_SUPPORTED"):

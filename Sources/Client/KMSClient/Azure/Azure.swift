@@ -76,6 +76,8 @@ enum Azure: BackendKind {
 
     static var retriesInternalErrors: Bool { true }
 
+    static var invalidCredential: String { "invalid" }
+
     static var remedies: Remedies {
         Remedies(
             noCredential:

@@ -74,6 +74,8 @@ enum Google: BackendKind {
         " If its first versions were deleted, allow cloudkms.cryptoKeyVersions.list, or specify NAME/VERSION."
     }
 
+    static var invalidCredential: String { "invalid" }
+
     static var remedies: Remedies {
         Remedies(
             noCredential:

@@ -115,6 +115,10 @@ def test_from_the_build_folder_to_the_permanent_setup(reader, pebble):
 
     before = reader.machine.read(site)
     reader.shell("kmsctl login --user admin@localhost; kmsctl key delete twin --yes")
+    reader.do(examples(PAGE, "Replace the key"))
+    assert SERVED in reader.shell(f"nginx -t; systemctl restart nginx; {visit}")
+    assert "NGINX passes its test" in reader.shell("kmsctl status")
+    assert "All steps pass." in reader.shell("kmsctl doctor --full")
     add_renewal(reader, pebble)
     # nginx.md logs in with another name of the same KMS.
     login = "kmsctl login --user admin@localhost --endpoint https://$(hostname):8443 --ca-file /etc/kms-pkcs11/ca.pem"

@@ -132,7 +132,7 @@ def test_the_pin_goes_only_to_a_slot_that_the_key_selects(engine, nginx, kms):
 
 
 def test_mistakes(engine, kms, tmp_path):
-    for key_id in ("label_", "id_abc", "id_zz", "slot_1", "slot_-label_a", "slot_99999999999999999999-label_a", "www"):
+    for key_id in ("label_", "id_zz", "pkcs11:tokn=a", "slot_-label_a", "slot_99999999999999999999-label_a", "www"):
         assert "the engine's key ID is invalid; write label_NAME" in engine.error(key_id), key_id
     assert 'no private key "other"' in engine.error("label_other")
     assert engine.public_key(f"slot_0-label_{RSA_KEY}") == kms.public_key_pem(RSA_KEY)
