@@ -141,9 +141,15 @@ extension Configuration.Slot {
     package var missingCredential: (cause: String, remedy: String)? {
         if let credentialFailure { return (credentialFailure, "Correct it, or log in with a PIN.") }
         if let withheldCredential, credential == nil {
-            return (withheldCredential, "Write a credential beside the slot's endpoint, or log in with a PIN.")
+            return (withheldCredential.reason, "Write a credential beside the slot's endpoint, or log in with a PIN.")
         }
         return own?.missingCredential
+    }
+
+    /// Why a variable has left the slot without the file's credential.
+    package var variableWarning: String? {
+        guard let withheldCredential, withheldCredential.isDueToVariable, credential == nil else { return nil }
+        return withheldCredential.reason
     }
 
     package var tokenFile: String? { own?.tokenFile }

@@ -58,8 +58,7 @@ package struct Configuration: Sendable {
         package var listsAllKeyTypes: Bool = false
         /// Why the credential that the cloud's own tools use is unusable.
         var credentialFailure: String?
-        /// Why the slot does not get a credential that the configuration has for another endpoint.
-        var withheldCredential: String?
+        var withheldCredential: WithheldCredential?
         /// The file in which its settings belong, for messages.
         var settingsPlace: String = "the configuration file"
         /// nil outside of tests.

@@ -79,6 +79,11 @@ struct ConfigurationLayers {
             }
             settings.hasClientCertificate = hasClientCertificate
             settings.withheldCredential = collected.withheld
+            // A PIN can be that credential too, and is then refused.
+            if scope.hasCredentials, let source = collected.withheld?.source {
+                settings.withheldCredential?.secret = try? CredentialSource.resolve(
+                    source, for: [], environment: scope.environment)
+            }
             guard !done.contains(where: { $0.label == settings.label }) else {
                 throw ConfigurationError(
                     "\(slot.origin): two slots have the label \"\(settings.label)\"; give each [[slot]] its own label")

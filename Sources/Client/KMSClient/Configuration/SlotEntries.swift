@@ -1,13 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 internal import KMSConfiguration
+internal import KMSSupport
+
+/// A credential that a slot does not get, because it is written beside another endpoint.
+struct WithheldCredential: Sendable {
+    let reason: String
+    /// The endpoints that may receive it.
+    let endpoints: [String]
+    /// The value of `api_key`, which can name a file or a variable.
+    let source: String?
+    /// Whether a variable has replaced the endpoint of the file.
+    let isDueToVariable: Bool
+    var secret: Secret?
+}
 
 /// The settings of one slot, collected from the top of the file, its `[[slot]]` and the variables.
 ///
 /// A credential that is written beside an endpoint goes only to that endpoint. One without an endpoint goes to the slot's.
 struct SlotEntries {
     private(set) var entries: [String: ConfigurationEntry]
-    /// Why a credential was left out.
-    private(set) var withheld: String?
+    private(set) var withheld: WithheldCredential?
 
     init(_ entries: [String: ConfigurationEntry]) { self.entries = entries }
 
@@ -60,9 +72,11 @@ struct SlotEntries {
     ) -> Bool {
         let allowed = own.value.endpoints
         guard let other = recipient.value.endpoints.first(where: { !allowed.contains($0) }) else { return true }
-        withheld =
-            "the credential of \(credential.origin) is for \(allowed.joined(separator: ", ")), so it is not sent to"
-            + " \(other) of \(recipient.origin)"
+        withheld = WithheldCredential(
+            reason: "the credential of \(credential.origin) is for \(allowed.joined(separator: ", ")), so it is not"
+                + " sent to \(other) of \(recipient.origin)",
+            endpoints: allowed, source: credential.key == "api_key" ? credential.text : nil,
+            isDueToVariable: recipient.isVariable)
         return false
     }
 }

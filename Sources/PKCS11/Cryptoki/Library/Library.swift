@@ -119,7 +119,9 @@ final class Library: Sendable {
         }
         Log.level = configuration.log.level
         LogSink(configuration.log).install()
-        for warning in configuration.warnings { Log.warning(warning) }
+        for warning in configuration.warnings + configuration.slots.compactMap(\.variableWarning) {
+            Log.warning(warning)
+        }
         state.withLock { $0.settingsDigest = configuration.digest }
         var made: [Int: Slot] = [:]
         var hangs: [[String]: Locked<UInt64?>] = [:]

@@ -87,7 +87,8 @@ def test_another_programs_token_stays_with_its_address(machine):
 
 def test_only_our_own_variable_moves_a_files_credential(machine):
     machine.configure({"api_endpoint": machine.own.url, "api_key": API_KEY})
-    assert "is not sent to" in machine.log_in(FORTANIX_API_ENDPOINT=machine.other.url)
+    for pin in ("configured", API_KEY):
+        assert "is not sent to" in machine.log_in(pin, FORTANIX_API_ENDPOINT=machine.other.url)
     assert machine.recipients() == set()
     machine.log_in(KMS_PKCS11_API_ENDPOINT=machine.other.url)
     assert machine.recipients() == {"other"}
