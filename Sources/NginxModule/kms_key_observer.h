@@ -48,7 +48,12 @@ struct kms_key_observation {
 /* The provider parameter of this name is an octet pointer to a `struct kms_key_state`. */
 #define KMS_KEY_STATE "kms-key-state-1"
 
+/* Undoes one call of the observer, for a key with this digest. An earlier version of its label has replaced it. */
+typedef void kms_key_withdrawal(void *data, const unsigned char *digest);
+
 struct kms_key_state {
+    /* Applies to the current observer, with the same data. */
+    void (*observe_withdrawals)(kms_key_withdrawal *withdraw);
     /* As in kms_loading.h, for a key that an observer has seen. */
     int (*is_unusable)(const struct kms_observed_key *key);
 };

@@ -88,6 +88,7 @@ static ngx_int_t start_observing(ngx_cycle_t *cycle, const struct kms_key_observ
     cleanup->data = keys;
     observation = offered;
     observation->observe(ngx_kms_reload_collect, keys);
+    if (key_state != NULL) key_state->observe_withdrawals(ngx_kms_reload_withdraw);
     return NGX_OK;
 }
 

@@ -32,6 +32,16 @@ int ngx_kms_reload_collect(void *data, const struct kms_observed_key *key) {
     return added != NULL;
 }
 
+void ngx_kms_reload_withdraw(void *data, const unsigned char *digest) {
+    ngx_array_t *keys = data;
+    struct kms_observed_key *key = keys->elts;
+    for (ngx_uint_t index = keys->nelts; index-- > 0;) {
+        if (memcmp(key[index].key, digest, KMS_DIGEST_SIZE) != 0) continue;
+        key[index] = key[--keys->nelts];
+        return;
+    }
+}
+
 static int compare_keys(const void *left, const void *right) {
     const struct kms_observed_key *first = left, *second = right;
     if (first->is_missing != second->is_missing) return first->is_missing ? -1 : 1;

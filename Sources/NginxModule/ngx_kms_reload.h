@@ -12,6 +12,7 @@ void ngx_kms_reload_begin(void);
 
 /* Copies a key into an ngx_array_t of `struct kms_observed_key`. */
 kms_key_observer ngx_kms_reload_collect;
+kms_key_withdrawal ngx_kms_reload_withdraw;
 
 /*
  * Logs each key that is missing or cannot sign. Returns NGX_ERROR if the settings could break a site of the running

@@ -8,6 +8,7 @@
 #include <openssl/params.h>
 #include <string.h>
 
+#include "Token/observer.h"
 #include "errors.h"
 
 struct key *key_new(const struct provider *provider, enum key_kind kind) {
@@ -84,6 +85,7 @@ int key_take_version(struct key *key, EVP_PKEY *public_half) {
     errors_drop(key->provider);
     if (!is_found || atomic_exchange(&key->is_settled, 1) || !EVP_PKEY_up_ref(public_half)) return 0;
     name->means_any_version = 1;
+    observer_withdraw(key->provider, key->public_half);
     EVP_PKEY_free(key->public_half);
     key->public_half = public_half;
     atomic_store(&key->private_half.slot, atomic_load(&found.slot));

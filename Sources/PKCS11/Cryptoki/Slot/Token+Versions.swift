@@ -17,31 +17,35 @@ extension Token {
             let current = store.matching(Template([CKA_LABEL: Array(label.utf8)])).first(where: { $0.key != nil })
         else { return found }
         let matches = template.without(CKA_LABEL).matches
-        for version in try versions(of: current) {
-            let faces = ObjectFactory.objects(ObjectSource(slotID: slotID, description: version, context: context))
-            guard faces.contains(where: matches) else { continue }
-            store.insert(faces, of: version.id)
-            usedVersions.withLock { $0[version.id] = (label, version) }
-            return faces.filter(matches)
+        func faces(of key: KeyDescription) -> [Object] {
+            ObjectFactory.objects(ObjectSource(slotID: slotID, description: key, context: context))
         }
-        return []
+        guard let version = try version(of: current, where: { faces(of: $0).contains(where: matches) }) else {
+            return []
+        }
+        let objects = faces(of: version)
+        store.insert(objects, of: version.id)
+        usedVersions.withLock { $0[version.id] = (label, version) }
+        return objects.filter(matches)
     }
 
-    /// During an outage, these are the versions that this process has found before.
-    private func versions(of current: Object) throws(CKError) -> [KeyDescription] {
+    /// During an outage, this knows the versions that the process has found before.
+    private func version(of current: Object, where isWanted: (KeyDescription) -> Bool) throws(CKError)
+        -> KeyDescription?
+    {
         let source: any Backend = store.overlay ?? backend
         let deadline = timeouts.deadline()
         do throws(BackendError) {
             return try login.renewing(deadline) { () throws(BackendError) in
-                let name =
-                    current.hasOwnLabel ? try source.describe(current.keyID, deadline: deadline).name : current.label
-                return try source.keys(named: name, deadline: deadline)
+                var key = try source.describe(current.keyID, deadline: deadline)
+                if !current.hasOwnLabel { key.name = current.label }
+                return try source.version(of: key, deadline: deadline, where: isWanted)
             }
         } catch {
-            if error.concernsOneKey { return [] }
+            if error.concernsOneKey { return nil }
             let known = usedVersions.withLock { $0.values.filter { $0.label == current.label }.map(\.key) }
             guard error.lacksVerdict, !known.isEmpty else { throw report(error, "C_FindObjects", .search, nil) }
-            return known
+            return known.first(where: isWanted)
         }
     }
 }

@@ -10,6 +10,7 @@
 
 static struct observation {
     kms_key_observer *observer;
+    kms_key_withdrawal *withdraw;
     void *data;
     int is_refreshed[MAX_SLOTS];
     CK_RV refresh_results[MAX_SLOTS];
@@ -34,7 +35,9 @@ static int is_unusable(const struct kms_observed_key *key) {
     return loading != NULL && loading->is_unusable(key->slot, key->public_key, key->public_key_length);
 }
 
-const struct kms_key_state key_state = {is_unusable};
+static void observe_withdrawals(kms_key_withdrawal *withdraw) { current.withdraw = withdraw; }
+
+const struct kms_key_state key_state = {observe_withdrawals, is_unusable};
 
 /* NULL without an observer. Keys then load as in any other program. */
 static const struct kms_loading *observed_module(void) {
@@ -64,6 +67,14 @@ CK_RV observer_refresh(CK_SLOT_ID slot, CK_ULONG position) {
 
 static int hash(const struct provider *provider, const void *data, size_t length, unsigned char *digest) {
     return EVP_Q_digest(provider->library, "SHA256", NULL, data, length, digest, NULL);
+}
+
+void observer_withdraw(const struct provider *provider, const EVP_PKEY *public_half) {
+    if (current.withdraw == NULL) return;
+    unsigned char *der = NULL, digest[KMS_DIGEST_SIZE];
+    int length = i2d_PUBKEY(public_half, &der);
+    if (length > 0 && hash(provider, der, (size_t)length, digest)) current.withdraw(current.data, digest);
+    OPENSSL_free(der);
 }
 
 static int report(

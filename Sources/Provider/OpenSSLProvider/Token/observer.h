@@ -19,4 +19,7 @@ struct token_status observer_report(
     const struct provider *provider, const struct key_name *name, const EVP_PKEY *public_half, const CK_SLOT_ID *slots,
     CK_ULONG count, struct token_status status);
 
+/* Tells the observer that a reported key is not used after all. */
+void observer_withdraw(const struct provider *provider, const EVP_PKEY *public_half);
+
 #endif

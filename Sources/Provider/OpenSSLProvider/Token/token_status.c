@@ -97,8 +97,8 @@ static int explain_missing_key(const struct provider *provider, const struct key
     }
     return raise_error(
         provider, ERROR_KEY,
-        "the app sees no private key \"%s\"; `kmsctl key list` shows the names that the credential can use",
-        show(name, shown));
+        "the app sees no private key \"%s\"%s; `kmsctl key list` shows the names that the credential can use",
+        show(name, shown), name->label != NULL && name->id != NULL ? " with that ID" : "");
 }
 
 static int explain_missing_slot(const struct provider *provider, const struct key_name *name) {

@@ -16,12 +16,16 @@ extension Diagnosis {
         let kmsKeys = Set(setup.keys.filter { $0.kind.needsKMS }.map(\.value))
         let files = Dictionary(references.map { ($0.path, $0) }) { first, _ in first }
         sessionResumption(nginx, kmsKeys)
+        // Our engine takes the version that matches the certificate. The test of NGINX's start shows whether one does.
+        let followers = Set(
+            setup.keys.filter { $0.kind == .ownName && Self.label(in: $0.value).map(rotatedLabels.contains) == true }
+                .map(\.value))
         var compared: Set<[String]> = []
         for site in nginx.sites {
             let chains = site.certificates.compactMap { try? CertificateChain(file: $0) }
             guard chains.count == site.certificates.count else { continue }
             // `nginx -t` accepts a key of another type than its certificate.
-            for key in site.keys where compared.insert([key] + site.certificates).inserted {
+            for key in site.keys where !followers.contains(key) && compared.insert([key] + site.certificates).inserted {
                 let path = nginx.resolve(key)
                 guard let name = mismatch(key, path, files[path], chains, rules.context) else { continue }
                 let failure = CommandFailure(

@@ -16,8 +16,11 @@ extension Diagnosis {
     ) {
         let slot = target.slot
         for key in keys where key.type != .certificate {
-            if let info = key.publicKey {
-                publicKeys[String(decoding: key.label, as: UTF8.self), default: []].append(info)
+            guard let info = key.publicKey else { continue }
+            let label = String(decoding: key.label, as: UTF8.self)
+            publicKeys[label, default: []].append(info)
+            if key.predecessor != nil || backend.administration?.keyName(ofVersion: key.id.text) != nil {
+                rotatedLabels.insert(label)
             }
         }
         for file in references where file.token.map({ $0 == slot.label }) ?? (target.configuredSlotCount == 1) {

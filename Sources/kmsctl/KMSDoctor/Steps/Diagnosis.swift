@@ -45,6 +45,8 @@ package struct Diagnosis {
     var credentialRemedy: String?
     /// The public keys of the private keys that the slots have listed, by label.
     var publicKeys: [String: [[UInt8]]] = [:]
+    /// The labels among them that earlier versions can have had.
+    var rotatedLabels: Set<String> = []
     /// The keys that can sign, by the slot's label.
     var signingKeys: [String: [KeyDescription]] = [:]
     /// The failed logins that must not be repeated, by the slot's label.

@@ -53,6 +53,22 @@ def test_an_engine_site_waits_for_its_new_certificate(nginx, kms, authority, con
     assert_serves()
 
 
+def test_the_version_of_the_certificate_decides_the_test(nginx, kms, authority, contexts):
+    new_key(kms, authority, "often")
+    first = kms.json("key", "show", "often")["kid"]
+    site = server(nginx.port, "engine:pkcs11:label_often", kms.certificates["often"])
+    nginx.configure(f"user nobody nogroup; {http(site, nginx.file_site())}")
+    for _ in range(12):
+        kms.ask("POST", "/crypto/v1/keys/rekey", {"name": "often"})
+    kms.run_kmsctl("key", "disable", "often", "--yes")
+    nginx.test()
+    kms.run_kmsctl("key", "enable", "often")
+    kms.run_kmsctl("key", "disable", first, "--yes")
+    assert 'sign with the key "often"' in output_of(nginx.command("-t", check=False))
+    nginx.start()
+    assert visit(nginx.file_port, contexts[0]).error is None
+
+
 def test_another_keys_certificate_selects_no_key(nginx, kms, authority):
     for name in ("named", "unnamed"):
         new_key(kms, authority, name)
