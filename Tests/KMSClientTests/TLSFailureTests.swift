@@ -8,6 +8,7 @@ struct TLSFailureTests {
             ("OpenSSL/3.0.17: error:0A00010B:SSL routines::wrong version number", TLSFailure.notTLS),
             ("SSL certificate problem: unable to get local issuer certificate", .unknownCA),
             ("SSL certificate problem: self-signed certificate in certificate chain", .unknownCA),
+            ("SSL certificate problem: certificate rejected", .distrustedCA),
             ("SSL certificate problem: certificate has expired", .expired),
             ("SSL certificate problem: certificate is not yet valid", .notYetValid),
             ("SSL: no alternative certificate subject name matches target host name 'kms'", .wrongName),

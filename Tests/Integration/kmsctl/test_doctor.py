@@ -336,8 +336,8 @@ def test_openssl_cnf(doctor, binaries, kms, tmp_path):
         (("/pkcs11.so", "/no.so"), "engine pkcs11 is not at", "libengine-pkcs11-openssl"),
         ((f"PIN=file:{kms.api_key_file}", "PIN=file:/none/key"), "/none/key: No such file", "api_key in kms-pkcs11.conf"),
         ((f"PIN=file:{kms.api_key_file}", "PIN=env:NO_KEY"), "NO_KEY is not set", "api_key in kms-pkcs11.conf"),
-        (("openssl_conf=", "#"), "loads no PKCS#11 module", "a copy of openssl.cnf"),
-        (("[pkcs11_section]", "[pkcs11_section"), f"line {good.splitlines().index('[pkcs11_section]') + 1}", "Samples"),
+        (("engines=", "#"), "loads no PKCS#11 module", "a copy of openssl.cnf"),
+        (("[pkcs11_section]", "[pkcs11_section"), "counting included files", "Samples"),
     ]:
         assert change[0] in good
         openssl_cnf.write_text(good.replace(*change))

@@ -66,6 +66,7 @@ def test_pss_verification_accepts_any_salt(site, imported, tmp_path):
 
 def test_encryption(site, imported):
     private, reference = imported
+    site.kms.run_kmsctl("key", "update", reference.stem, "--add-operations", "DECRYPT")
     oaep = ["rsa_padding_mode:oaep", "rsa_oaep_md:sha256", "rsa_oaep_label:0102"]
     for settings in ([], oaep):
         words = ["-inkey", reference, *(word for setting in settings for word in ("-pkeyopt", setting))]

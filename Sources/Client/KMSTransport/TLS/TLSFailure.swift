@@ -2,6 +2,7 @@
 package enum TLSFailure: Sendable, CaseIterable {
     case notTLS
     case unknownCA
+    case distrustedCA
     case expired
     case notYetValid
     case wrongName
@@ -21,6 +22,7 @@ package enum TLSFailure: Sendable, CaseIterable {
         switch self {
         case .notTLS: ["wrong version number", "packet length too long", "http request", "record layer failure"]
         case .unknownCA: ["local issuer", "get issuer", "self-signed", "self signed", "unable to verify"]
+        case .distrustedCA: ["certificate rejected"]
         case .expired: ["has expired"]
         case .notYetValid: ["not yet valid"]
         case .wrongName: ["subject name"]
@@ -42,6 +44,7 @@ package enum TLSFailure: Sendable, CaseIterable {
         case .notTLS: "this port does not speak TLS: check the endpoint"
         case .unknownCA:
             "set ca_certs_file to the file with \(server)'s CA certificate, or add it to the system trust store"
+        case .distrustedCA: "the trust settings of \(server)'s CA certificate exclude TLS servers: check the CA file"
         case .expired:
             "renew \(server)'s certificate or this machine's copy of its CA certificate, or correct this machine's clock"
         case .notYetValid: "correct this machine's clock"

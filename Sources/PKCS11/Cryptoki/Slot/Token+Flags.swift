@@ -69,6 +69,10 @@ extension Token {
                     let remedy = type == CKA_EXTRACTABLE ? "Omit it." : "Omit it, or set object_dir, which keeps it."
                     let reason = "this KMS cannot keep \(AttributeTable.name(of: type)) = \(value) with this key"
                     throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, reason).advising(remedy)
+                } else if face.objectClass != CKO_PUBLIC_KEY, [CKA_SIGN, CKA_DECRYPT].contains(type) {
+                    Log.warning(
+                        "\(what): this KMS also gives the key \(AttributeTable.name(of: type)), unless you set object_dir"
+                    )
                 }
             }
         }

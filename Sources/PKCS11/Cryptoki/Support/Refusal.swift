@@ -37,7 +37,7 @@ struct Refusal {
         case CKR_KEY_FUNCTION_NOT_PERMITTED:
             (
                 "the KMS does not permit this key, or this version of it, to \(kind.rawValue)",
-                "Use another key; `kmsctl key show` lists a key's operations."
+                "`kmsctl key show` lists a version's operations, and `kmsctl key update` adds one."
             )
         case CKR_KEY_TYPE_INCONSISTENT, CKR_WRAPPING_KEY_TYPE_INCONSISTENT, CKR_UNWRAPPING_KEY_TYPE_INCONSISTENT:
             ("the mechanism is for another type of key", other)

@@ -30,7 +30,8 @@ package struct OpenSSLConfiguration {
         defer { NCONF_free(file) }
         var line = 0
         guard NCONF_load(file, path, &line) > 0 else {
-            throw CryptoError(line > 0 ? "line \(line) is not of the form `name = value`" : "OpenSSL cannot read it")
+            guard line > 0 else { throw CryptoError("OpenSSL cannot read it") }
+            throw CryptoError("line \(line), counting included files, is not of the form `name = value`")
         }
         guard let names = NCONF_get_section_names(file) else { return }
         defer { OPENSSL_sk_free(names) }

@@ -88,6 +88,8 @@ package enum Remedy {
         case .unknownCA where place == .commandLine:
             "For kmsctl, specify the KMS's CA certificate with --ca-file or KMSCTL_CA_FILE."
         case .unknownCA: "Specify the KMS's CA certificate in ca_certs_file (or --ca-file)."
+        case .distrustedCA:
+            "The CA file's trust settings exclude this CA for TLS servers. Check the endpoint and that file."
         case .wrongName, .noCommonCipher, nil:
             "The TLS handshake failed: compare TLS versions, ciphers and certificates of this machine and the KMS."
         }

@@ -10,7 +10,8 @@ struct KeyUpdate: ParsableCommand {
         CommandConfiguration(
             commandName: "update", abstract: "Add operations to a key, or let apps manage a key or certificate.",
             discussion:
-                "This changes one version, and later rotations inherit the change. Of the other KMSs, only Azure"
+                "This changes one version, and later rotations inherit the change. For an earlier version, give its ID"
+                + " from `kmsctl key list --all`. Of the other KMSs, only Azure"
                 + " can add an operation.")
     }
 

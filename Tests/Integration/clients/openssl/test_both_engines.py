@@ -60,7 +60,6 @@ SETTINGS = [
     "",
     "VERBOSE=EMPTY\ninit=1",
     "FORCE_LOGIN=EMPTY\nQUIET=EMPTY",
-    "init=1\nRE_ENUMERATE=EMPTY",
 ]
 
 

@@ -74,7 +74,7 @@ def test_a_key_file_and_a_bought_certificate(center):
     center.follow(web, page, f"{section}: kmsd init")
     center.follow(web, page, f"{section}: key import", **{"/etc/nginx/www.key": "other.key"})
     web.do([step for step in examples(page_file(page), section) if step.language == "toml"])
-    lines = code_block(page, "label_www;\nssl_ciphers")
+    lines = re.search("ssl_certificate_key engine:.*\n", code_block(page, "engine:pkcs11:label_www;"))[0]
     web.machine.write(SITE, re.sub("ssl_certificate_key.*\n", lines, web.machine.read(SITE)))
     assert "key values mismatch" in center.follow(web, page, f"{section}: restart nginx", fails=True)
     assert "the KMS signed" not in web.shell("! kmsctl status")

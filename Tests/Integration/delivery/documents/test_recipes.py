@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from pages import ROOT, code_block, examples, page_file
+from pages import ROOT, code_block, examples, inline_code, page_file
 from processes import wait_until
 from reader import reader_of_the_pages
 from samples import FORTANIX_OPENSSL_CNF
@@ -65,6 +65,7 @@ def test_squids_unit(reader):
     quiet = "dns_nameservers 127.0.0.1\naccess_log none\ncache_log /dev/null\nshutdown_lifetime 0 seconds\n"
     reader.machine.write("/etc/squid/squid.conf", code_block("provider.md", "https_port").replace("443", "444") + quiet)
     reader.machine.write("/etc/systemd/system/squid.service.d/override.conf", code_block("provider.md", "BindReadOnly"))
+    reader.shell(code_block("provider.md", ">/etc/squid/openssl.cnf"))
     reader.shell("systemctl daemon-reload; systemctl start squid || ! journalctl -u squid")
     assert "Server: squid" in reader.shell("curl --head --cacert ca.crt https://www.example.com:444/")
     reader.shell("systemctl stop squid; chgrp root /etc/kms-pkcs11/api-key; chmod 0600 /etc/kms-pkcs11/api-key")
@@ -86,6 +87,9 @@ def test_luks(reader, can_decrypt):
         reader.shell(f"systemctl restart kmsd; {LOGIN}")
         moved = {"FORTANIX_API_ENDPOINT": "https://127.0.0.2:8443", "KMS_PKCS11_TLS_SERVER_NAME": "kms.example.com"}
         reader.shell(enroll.splitlines()[0] + "\n" + finish.partition("&&")[0], **moved)
+    else:
+        reader.shell(inline_code("programs.md", "kmsctl key update disk").replace("disk", name))
+        reader.shell(enroll.splitlines()[0] + "\n" + finish.partition("&&")[0])
 
 
 def test_one_label_finds_key_and_certificate(reader):
