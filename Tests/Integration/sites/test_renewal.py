@@ -124,11 +124,13 @@ def test_only_the_published_api_of_dsm_is_used(site):
 
 
 @kmsd
-def test_a_certificate_that_apps_cannot_replace_is_reported_before_it_is_due(site):
+def test_a_certificate_that_apps_cannot_replace_is_reported_before_it_is_due(site, backend):
     command = ["cert", "import", f"{site.key}-cert", "--file", site.admin.issue(site.key, make_ca(), HOST)]
     site.admin(*command)
-    assert "kmsctl key delete" in site.renew(code=1)
+    assert f"`kmsctl key update {site.key}-cert --manageable`" in site.renew(code=1)
     assert "cannot add APPMANAGEABLE" in site.admin(*command, "--replace", "--manageable", code=1)
+    backend.server.run_kmsctl("key", "update", f"{site.key}-cert", "--manageable")
+    site.renew()
     site.challenge.append("--new-key")
     assert "before the --" in site.renew(code=64)
 

@@ -20,7 +20,7 @@ def test_every_value_and_its_origin(check, configuration, canary, tmp_path):
     key.write_text(canary)
     key.chmod(0o600)
     configuration.write_text(
-        f'cache_ttl = 7\napi_endpoint = "kms.example.com"\napi_key = "file:{key}"\n[log]\nsystem = true\n'
+        f'cache_ttl = 7\napi_endpoint = "b.example.com"\napi_key = "file:{key}"\n[log]\nsystem = true\n'
         'file = { path = "/tmp/x", max_files = 2 }\n'
     )
     code, out, err = check(configuration, FORTANIX_API_ENDPOINT="https://b.example.com", KMS_PKCS11_LOG="info",

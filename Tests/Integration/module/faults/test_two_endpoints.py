@@ -51,7 +51,8 @@ def meet(site, name: str, fault: Fault) -> dict:
     timeout, failover = (DEADLINE, FAILOVER) if fault.needs_timeout else (PATIENCE, PATIENCE)
     with site.nobodys_server() as elsewhere, site.server() as first, site.server() as second:
         first.elsewhere = second.elsewhere = elsewhere
-        host = site.host(f"two {name}", first, second, timeout=timeout, failover_timeout_millis=int(failover * 1000))
+        settings = {"endpoint_choice": "last_good", "failover_timeout_millis": int(failover * 1000)}
+        host = site.host(f"two {name}", first, second, timeout=timeout, **settings)
         try:
             host.must("login")
             host.must("prepare")

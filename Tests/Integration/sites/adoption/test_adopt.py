@@ -138,9 +138,10 @@ def test_configurations_as_people_have_them(web):
 @pytest.mark.slow
 @kmsd
 @pytest.mark.parametrize(
-    ("ciphers", "warns"), [("ECDHE-RSA-AES256-GCM-SHA384:AES128-GCM-SHA256", True), ("HIGH:!kRSA", False)]
+    ("ciphers", "has_module", "warns"), [("HIGH", False, True), ("HIGH", True, False), ("HIGH:!kRSA", False, False)]
 )
-def test_the_plan_names_a_site_that_accepts_rsa_key_exchange(web, ciphers, warns):
+def test_the_plan_names_a_site_that_accepts_rsa_key_exchange(web, ciphers, has_module, warns):
+    web.nginx.module = web.nginx.module if has_module else None
     web.add_site(files=web.pair(HOST, key=make_key("rsa")), more=f"ssl_ciphers {ciphers};")
     web.start()
     assert (f"Add :!kRSA to the ssl_ciphers of {HOST}" in web("adopt", web.enroll(), "--dry-run")) == warns
