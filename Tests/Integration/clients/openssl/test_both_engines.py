@@ -113,6 +113,9 @@ def test_settings(slots, kms, authority, tmp_path, engine):
     certificate = authority.issue(kms.public_key_file("second"), "second")
     for number, lines in enumerate(SETTINGS):
         assert slots.load(engine, "label_second", lines) == "second", lines
+        if (engine, lines) == ("libp11", "init=0"):
+            # In NGINX, this works with libp11 0.4.12, but not with 0.4.13.
+            continue
         nginx = CustomNginx(tmp_path / str(number), slots.environment(engine, lines), None)
         site = server(nginx.port, "engine:pkcs11:label_second", certificate)
         nginx.configure(f"ssl_engine pkcs11; {http(site)}").test()
