@@ -14,6 +14,8 @@ from processes import output_of, run
 from samples import render_openssl_cnf
 from services.dsm_proxy import DSMProxy
 
+pytestmark = pytest.mark.slow
+
 
 def sign_with_each_program(binaries, environment, pin, label, folder, *key_ids):
     """The files with signatures of b"data", by pkcs11-tool, libp11's engine and ours."""
@@ -56,7 +58,6 @@ def test_an_id_stays_with_its_key(binaries, kms, module_env, tmp_path, server):
     assert proxy is None or proxy.violations == []
 
 
-@pytest.mark.slow
 def test_an_id_that_dsm_leaves_on_several_keys_selects_the_current_one(binaries, kms, module_env, tmp_path):
     names, app = {"pkcs11-id": "%0b", "pkcs11-label": "site"}, f"Basic {kms.api_key}"
     key = {"name": "rotated", "obj_type": "EC", "elliptic_curve": "NistP256", "custom_metadata": names}
@@ -91,7 +92,6 @@ def test_a_renewed_certificate_keeps_its_keys_id(kms, authority, server):
 
 
 # AWS cannot rotate a key pair.
-@pytest.mark.slow
 @pytest.mark.parametrize("backend", [one for one in PARAMS if one.values[0] != "aws"], indirect=True)
 def test_the_name_selects_the_current_version_with_each_backend(binaries, backend, tmp_path):
     kmsctl = Manager(binaries, backend, tmp_path / "kmsctl")
@@ -103,7 +103,6 @@ def test_the_name_selects_the_current_version_with_each_backend(binaries, backen
         kmsctl.public_key("site").verify(signature.read_bytes(), b"data", ECDSA(SHA256()))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("backend", ["openbao", "azure", "google"], indirect=True)
 def test_rotate_says_that_a_programs_own_id_stays(binaries, backend, tmp_path):
     (tmp_path / "objects").mkdir(0o700)
@@ -116,7 +115,6 @@ def test_rotate_says_that_a_programs_own_id_stays(binaries, backend, tmp_path):
         kmsctl.public_key("own").verify(signature.read_bytes(), b"data", ECDSA(SHA256()))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("backend", ["openbao", "google"], indirect=True)
 def test_a_label_that_is_not_the_keys_name_follows_the_rotations(binaries, backend, tmp_path):
     (tmp_path / "objects").mkdir(0o700)

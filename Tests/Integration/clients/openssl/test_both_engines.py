@@ -54,13 +54,9 @@ OWN_KEY_IDS = {
     "pkcs11:token=Test": None,
     "pkcs11:object=www?module-path=/usr/lib/other.so": None,
 }
-SETTINGS = [
-    "init=1",
-    "init=0",
-    "",
-    "VERBOSE=EMPTY\ninit=1",
-    "FORCE_LOGIN=EMPTY\nQUIET=EMPTY",
-]
+SETTINGS = ["init=1", "init=0", "", "FORCE_LOGIN=EMPTY\ninit=1"]
+# Only some versions of libp11 accept these.
+OWN_SETTINGS = ["VERBOSE=EMPTY\nQUIET=EMPTY", "DEBUG_LEVEL=3\nINIT_ARGS=x\nRE_ENUMERATE=EMPTY"]
 
 
 class Slots:
@@ -111,7 +107,7 @@ def test_key_ids(slots, engine):
 @pytest.mark.parametrize("engine", ["libp11", "ours"])
 def test_settings(slots, kms, authority, tmp_path, engine):
     certificate = authority.issue(kms.public_key_file("second"), "second")
-    for number, lines in enumerate(SETTINGS):
+    for number, lines in enumerate(SETTINGS + OWN_SETTINGS * (engine == "ours")):
         assert slots.load(engine, "label_second", lines) == "second", lines
         if (engine, lines) == ("libp11", "init=0"):
             # In NGINX, this works with libp11 0.4.12, but not with 0.4.13.
