@@ -92,7 +92,7 @@ let package = Package(
         .source(
             "KMSServer", in: .kmsd,
             dependencies: Layer.store + [
-                "CConsole", "CQRCode", "KMSChains", "KMSConfiguration", "KMSFleet",
+                "CConsole", "CQRCode", "KMSChains", "KMSConfiguration", "KMSFleet", "KMSMaintenance",
                 .product(name: "Configuration", package: "swift-configuration"),
                 .product(name: "Hummingbird", package: "hummingbird"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),

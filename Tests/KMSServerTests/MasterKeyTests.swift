@@ -16,11 +16,11 @@ struct MasterKeyTests {
     private func directory(_ kind: NewMasterKey, _ body: (DataDirectory) throws -> Void) throws {
         if case .file = kind {
             let directory = try TestDirectory.make()
-            defer { directory.files.remove() }
+            defer { directory.remove() }
             return try body(directory)
         }
         let path = FileManager.default.temporaryDirectory.path + "/kmsd-test-" + newID()
-        defer { try? FileManager.default.removeItem(atPath: path) }
+        defer { DataDirectory(path).remove() }
         var initialization = Initialization(directory: DataDirectory(path))
         initialization.adminPassword = Secret(TestKMS.password)
         initialization.newMasterKey = kind
@@ -81,10 +81,10 @@ struct MasterKeyTests {
 
     // MARK: Rotation
 
-    @Test("a rotation that stops after any step leaves what opens", arguments: 0...4)
+    @Test("a rotation that stops after any step leaves what opens", arguments: 0...5)
     func interrupted(steps: Int) throws { try interrupt(after: steps, passphrase: false) }
 
-    @Test("so does a rotation to a key under a passphrase", .slow, arguments: 0...4)
+    @Test("so does a rotation to a key under a passphrase", .slow, arguments: 0...5)
     func interruptedWithPassphrase(steps: Int) throws { try interrupt(after: steps, passphrase: true) }
 
     @Test("a rotation refuses the same key, and a file that it would overwrite")
@@ -106,7 +106,7 @@ struct MasterKeyTests {
             let new = passphrase ? NewMasterKey.passphrase(MasterKeyTests.passphrase) : .file
             do {
                 let rotation = try MasterKeyRotation(directory, from: MasterKeySource()) { _ in new }
-                #expect(rotation.steps.count == 4)
+                #expect(rotation.steps.count == 5)
                 for step in rotation.steps.prefix(steps) { try step() }
                 try rotation.close()
             }
@@ -115,25 +115,21 @@ struct MasterKeyTests {
             #expect(try Verification.run(directory, masterKey: source) { _ in notes += 1 }.findings == 0)
             #expect(notes == (steps == 2 ? 1 : 0))
             try DataStore.open(directory, masterKey: source).pool.close()
-            #expect(try keys(beside: directory.masterKeyFile) == (steps < 2 ? [] : [old]))
+            let opened = try DataStore.masterKey(of: directory, from: source).key
+            let retired = try RetiredKeys(of: directory).predecessors(of: opened, in: [])
+            #expect(Set(retired.map { $0.text.text }) == (steps < 2 ? [] : [String(decoding: old, as: UTF8.self)]))
+            #expect(try directory.filesWithKey(old) == (steps < 2 ? [KeyFolder(of: directory).defaultFile] : []))
             let now = try Data(contentsOf: URL(filePath: directory.masterKeyFile))
             #expect((now == old) == (steps < 2))
             #expect(try isWhole(directory, source))
         }
     }
 
-    /// The contents of the files whose names extend that of `file`.
-    private func keys(beside file: String) throws -> [Data] {
-        let folder = URL(filePath: file).deletingLastPathComponent().path
-        return try FileManager.default.contentsOfDirectory(atPath: folder).map { folder + "/" + $0 }
-            .filter { $0.hasPrefix(file + ".") }.map { try Data(contentsOf: URL(filePath: $0)) }
-    }
-
     @Test("a copy of the database from before the commit does not remove the key that the original needs")
     func copied() throws {
         try directory(.file) { directory in
             let copy = DataDirectory(directory.path + "-copy")
-            defer { try? FileManager.default.removeItem(atPath: copy.path) }
+            defer { copy.remove() }
             let rotation = try MasterKeyRotation(directory, from: MasterKeySource()) { _ in .file }
             try rotation.steps[0]()
             try FileManager.default.copyItem(atPath: directory.path, toPath: copy.path)

@@ -24,11 +24,11 @@ enum TestDirectory {
     /// The files of an initialised directory, by name.
     private static let template = Result { () throws -> [String: Data] in
         let path = newPath()
-        defer { try? FileManager.default.removeItem(atPath: path) }
+        defer { DataDirectory(path).remove() }
         var initialization = Initialization(directory: DataDirectory(path))
         initialization.adminPassword = Secret(TestKMS.password)
         _ = try initialization.run()
-        let database = try DatabaseQueue(path: path + "/kmsd.sqlite")
+        let database = try DataStore.open(DataDirectory(path), masterKey: MasterKeySource()).pool
         try database.write { try $0.execute(sql: "UPDATE user SET password_hash = ?", arguments: [try cheapHash()]) }
         try database.close()
         let names = try FileManager.default.contentsOfDirectory(atPath: path)
@@ -46,6 +46,8 @@ enum TestDirectory {
             try content.write(to: URL(filePath: "\(path)/\(name)"))
             try files.setAttributes([.posixPermissions: 0o600], ofItemAtPath: "\(path)/\(name)")
         }
-        return DataDirectory(path)
+        let directory = DataDirectory(path)
+        try KeyFolder.link(directory, to: KeyFolder(of: directory).store(Secret(try template.get()["master.key"] ?? Data())))
+        return directory
     }
 }

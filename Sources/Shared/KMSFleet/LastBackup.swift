@@ -21,13 +21,16 @@ package struct LastBackup: Codable, Sendable {
 
     /// True if no backup was tested with a copy of the master key that kmsd has now, and else nil.
     package var hasUntestedMasterKey: Bool?
+    package var untestedSince: Timestamp?
+    /// True if no backup is known that would survive the disk with kmsd's data, and else nil.
+    package var isOnDataDisk: Bool?
     /// Whether the KMS is a cluster.
     package var isSnapshot: Bool = false
 
     /// How to take the next backup.
     package var instruction: String {
         if isSnapshot { return "`systemctl start kms-snapshot` on the machine that takes the snapshots" }
-        return "`systemctl start kmsd-backup` on kmsd's machine"
+        return "`kmsd backup` on kmsd's machine"
     }
 
     package static var untestedMasterKey: String {
@@ -47,6 +50,8 @@ package struct LastBackup: Codable, Sendable {
         case isStandby = "standby"
         case allFindings = "findings"
         case hasUntestedMasterKey = "untested_master_key"
+        case untestedSince = "untested_since"
+        case isOnDataDisk = "on_data_disk"
         case failed
     }
 

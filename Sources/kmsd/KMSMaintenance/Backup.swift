@@ -8,20 +8,26 @@ internal import KMSSupport
 /// `kmsd backup`: one file with everything of a data directory but the master key, whether a server works with it or not.
 package struct Backup: Sendable {
     package var directory: DataDirectory
-    package var file: String
+    /// Nil writes into the directory's `BackupFolder`, and deletes the backups that this one supersedes there.
+    private let target: String?
     /// An existing file is replaced.
     package var overwrites = false
-    /// Old nightly backups beside the file are deleted if space is short.
+    /// Old automatic backups beside the file are deleted if space is short.
     package var prunes = false
 
-    package init(of directory: DataDirectory, to file: String) {
+    package init(of directory: DataDirectory, to file: String? = nil) {
         self.directory = directory
-        self.file = file
+        target = file
     }
+
+    /// For messages.
+    private var file: String { target ?? directory.backups.path }
 
     package struct Result: Sendable {
         /// The backup has every object that was created before this second.
         var start: Timestamp
+        /// Without symbolic links.
+        package var file: String = ""
         /// In bytes.
         package var size: Int
         package var objects: Int
@@ -46,17 +52,33 @@ package struct Backup: Sendable {
     /// - Parameter onPrune: called with each deleted backup.
     package func run(onPrune: (String) -> Void = { _ in }) throws -> Result {
         // A repeated command is no failed backup.
-        let isRepeat = !overwrites && access(file, F_OK) == 0
-        var start: Timestamp?
-        defer { if !isRepeat { BackupStatus.record(start: start, in: directory) } }
-        let result = try create(onPrune)
-        start = result.start
+        let isRepeat = target != nil && !overwrites && access(file, F_OK) == 0
+        var done: Result?
+        defer { if !isRepeat { BackupStatus.record(done.map { ($0.start, $0.file) }, in: directory) } }
+        try directory.checkModes()
+        let result = try target == nil ? createInFolder(onPrune) : create(file, onPrune)
+        done = result
         return result
     }
 
-    private func create(_ onPrune: (String) -> Void) throws -> Result {
-        try directory.checkModes()
-        let place = try OutputFile.place(file, outsideOf: directory)
+    private func createInFolder(_ onPrune: (String) -> Void) throws -> Result {
+        let folder = directory.backups
+        try folder.make()
+        return try OldBackups.locking(folder.path) {
+            var start = try startTime()
+            for _ in 0..<100 where Path.isTaken(folder.file(at: start)) {
+                Gate.pause(milliseconds: 25)
+                start = .now
+            }
+            let result = try create(folder.file(at: start), start: start, onPrune)
+            let lineage = try KMSDatabase.openForReading(result.file).read(BackupLineage.init)
+            try OldBackups(space: BackupSpace(in: folder.path, for: directory), lineage: lineage).deleteSuperseded()
+            return result
+        }
+    }
+
+    private func create(_ path: String, start: Timestamp? = nil, _ onPrune: (String) -> Void) throws -> Result {
+        let place = try OutputFile.place(path, outsideOf: directory)
         guard overwrites || access(place, F_OK) != 0 else { throw exists }
         try refuseIrreplaceable(place)
         guard var new = AtomicFile(place) else { throw failure(errno) }
@@ -66,7 +88,8 @@ package struct Backup: Sendable {
         defer { for suffix in ["-journal", "-wal", "-shm"] { unlink(temporary + suffix) } }
         var result: Result
         do {
-            result = try fill(temporary, onPrune)
+            result = try fill(temporary, start: start, onPrune)
+            result.file = place
             if overwrites { result.keptAside = try keepAside(place, for: temporary) }
         } catch let error as DatabaseError {
             throw StartError(cannotWrite: "the backup \(file)", error, at: temporary)
@@ -120,15 +143,15 @@ package struct Backup: Sendable {
         return bytes
     }
 
-    private func fill(_ temporary: String, _ onPrune: (String) -> Void) throws -> Result {
+    private func fill(_ temporary: String, start: Timestamp?, _ onPrune: (String) -> Void) throws -> Result {
         let source = try KMSDatabase.openWithoutTrace(directory.databaseFile)
         defer { try? source.close() }
         let space = BackupSpace(in: Path.parent(of: temporary), for: directory)
-        if prunes { try prune(space, for: source, onPrune) }
+        if prunes || target == nil { try prune(space, for: source, onPrune) }
         var configuration = Configuration()
         configuration.label = "kmsd backup"
         let copy = try DatabaseQueue(path: temporary, configuration: configuration)
-        let start: Timestamp = startTime(for: source)
+        let start = try start ?? startTime()
         // Before the database, so that nothing is missing that leaves the one for the other meanwhile.
         let journal = try JournalFiles(in: directory.path).contents.flatMap { $0 }
         try copy.writeWithoutTransaction { db in try snapshot(source, to: db, within: space) }
@@ -158,7 +181,9 @@ package struct Backup: Sendable {
     }
 
     /// Clients compare whole seconds. If the newest object is of this second, the backup begins in the next one.
-    private func startTime(for source: DatabaseQueue) -> Timestamp {
+    private func startTime() throws -> Timestamp {
+        let source = try KMSDatabase.openWithoutTrace(directory.databaseFile)
+        defer { try? source.close() }
         let query: String = "SELECT json_extract(attributes, '$.created_at') FROM sobject ORDER BY rowid DESC LIMIT 1"
         // The integrity check reports a damaged database.
         let newest: String? = try? source.read { db in try String.fetchOne(db, sql: query) }
@@ -173,7 +198,7 @@ package struct Backup: Sendable {
         guard space.shortfall(for: bytes) > 0 else { return }
         // With a damaged database, every old backup may be needed.
         try source.read(checkIntegrity)
-        try NightlyBackups(space: space, lineage: source.read(BackupLineage.init)).prune(
+        try OldBackups(space: space, lineage: source.read(BackupLineage.init)).prune(
             toFit: bytes, onDelete: onPrune)
     }
 

@@ -42,6 +42,10 @@ enum BackupMAC {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { throw StartError(cannot: "read \(path)", errno) }
         defer { close(descriptor) }
+        try forEachPart(from: descriptor, named: path, body)
+    }
+
+    static func forEachPart(from descriptor: Int32, named path: String, _ body: (UnsafeRawBufferPointer) throws -> Void) throws {
         var buffer = [UInt8](repeating: 0, count: 1 << 20)
         while case let count = read(descriptor, &buffer, buffer.count), count != 0 {
             guard count > 0 else { throw StartError(cannot: "read \(path)", errno) }

@@ -15,10 +15,8 @@ struct BackupSpace {
     }
 
     private static func headroom(in folder: String, for path: String) -> Int {
-        guard let data = DiskSpace(of: path), let target = DiskSpace(of: folder), data.total > 0 else { return 0 }
-        // Subvolumes and overlays of one disk have different device numbers, but the same free space.
-        let isShared = FileCheck.device(path) == FileCheck.device(folder) || abs(data.free - target.free) < 1 << 18
-        return isShared ? min(max(data.total / 3, 24_000_000), 1_000_000_000) : 0
+        guard let data = DiskSpace(of: path), data.total > 0, DiskSpace.isShared(path, folder) else { return 0 }
+        return min(max(data.total / 3, 24_000_000), 1_000_000_000)
     }
 
     /// The bytes that have to be freed before `bytes` can be written.

@@ -9,6 +9,8 @@ package struct CredentialReset: Sendable {
     private let directory: DataDirectory
     private let masterKey: MasterKeySource
     private let user: String?
+    /// Gets what went wrong without stopping the reset.
+    package var tell: @Sendable (String) -> Void = { _ in }
 
     /// - Parameter user: the email; nil selects the administrator, if there is only one.
     package init(of user: String?, in directory: DataDirectory, masterKey: MasterKeySource) {
@@ -40,10 +42,10 @@ package struct CredentialReset: Sendable {
     private func reset(_ credential: String, _ change: (_ userID: String, Database) throws -> Void) throws -> Result {
         try directory.checkModes()
         try directory.lock()
-        let store = try DataStore.open(directory, masterKey: masterKey)
+        let store = try DataStore.open(directory, masterKey: masterKey, tell: tell)
         defer { try? store.pool.close() }
         do {
-            let memberships = try store.pool.write { db in
+            let memberships = try store.change(tell: tell) { db in
                 let memberships = try find(in: db)
                 if let id = memberships.first?.id { try change(id, db) }
                 for member in memberships {

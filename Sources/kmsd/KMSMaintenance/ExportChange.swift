@@ -40,8 +40,10 @@ package struct ExportChange: Sendable {
         do {
             return try pool.write { db in
                 // The directory is not locked, so the master key may have been rotated since the first check.
-                let chain = try StoreKeys.open(try DataStore.engine(directory, found, in: db), in: db).chain
-                return try apply(to: try selection(in: db), chain, in: db)
+                let keys = try StoreKeys.open(try DataStore.engine(directory, found, in: db), in: db)
+                try directory.beginChange(with: keys, in: db)
+                defer { _ = try? keys.revocations.record(in: db) }
+                return try apply(to: try selection(in: db), keys.chain, in: db)
             }
         } catch let error as DatabaseError {
             throw StartError(cannotWrite: "the database", error, at: directory.databaseFile)

@@ -13,7 +13,7 @@ package struct Initialization: Sendable {
     /// nil: one is made.
     package var adminPassword: Secret?
     package var newMasterKey = NewMasterKey.file
-    /// Where to write it instead of into the directory.
+    /// Where to write it instead of into the `KeyFolder`.
     package var masterKeyFile: String?
     /// Names and addresses in the server certificate, beside localhost; empty: that of this machine.
     package var hosts: [String] = []
@@ -25,6 +25,8 @@ package struct Initialization: Sendable {
         package var generatedPassword: Secret?
         package var accountID: String
         package var hosts: [String]
+        /// Nil if the key is in a variable.
+        package var masterKeyFile: String?
     }
 
     package func run() throws -> Result {
@@ -92,11 +94,19 @@ package struct Initialization: Sendable {
         try directory.write(Secret(try authority.identity.certificate.pem()), to: directory.authorityFile, mode: 0o644)
         try directory.makeJournal()
         try BackupKey(masterKey).save(in: directory)
-        if let text = try newMasterKey.text(of: masterKey, in: context) {
-            let file = masterKeyFile ?? directory.masterKeyFile
-            try directory.write(text, to: file, mode: 0o600)
-            try? FileCheck.sync(Path.parent(of: file))
+        return Result(
+            generatedPassword: generated, accountID: account.acctID, hosts: names.all,
+            masterKeyFile: try newMasterKey.text(of: masterKey, in: context).map(store))
+    }
+
+    private func store(_ key: Secret) throws -> String {
+        guard let masterKeyFile else {
+            let file = try KeyFolder(of: directory).store(key)
+            try KeyFolder.link(directory, to: file)
+            return file
         }
-        return Result(generatedPassword: generated, accountID: account.acctID, hosts: names.all)
+        try directory.write(key, to: masterKeyFile, mode: 0o600)
+        try? FileCheck.sync(Path.parent(of: masterKeyFile))
+        return masterKeyFile
     }
 }

@@ -1,4 +1,5 @@
 internal import GRDB
+internal import Glibc
 package import KMSStore
 internal import KMSSupport
 
@@ -6,17 +7,17 @@ internal import KMSSupport
 ///
 /// Killed after any step, and within one, the directory opens: with the old key until the database is re-sealed, which
 /// is one transaction, and with the new one from then on, because the database names its key and the new key was on the
-/// disk before. The old key file is kept under a dated name, because older backups need it.
+/// disk before. The old key is kept under a dated name, encrypted under the new one, because older backups need it.
 package struct MasterKeyRotation {
     package struct Result: Sendable {
         package var newKey: FoundMasterKey.Place
-        /// nil if the old key was in a variable.
-        package var oldKeyFile: String?
+        package var oldKeyFile: String
     }
 
     private let replacement: KeyReplacement
     private let directory: DataDirectory
     private let store: DataStore
+    private let lock: Int32
     private let newKey: MasterKey
     private let newText: Secret?
     /// The file that the key is in now, or will be.
@@ -30,6 +31,11 @@ package struct MasterKeyRotation {
         _ directory: DataDirectory, from source: MasterKeySource, to new: (FoundMasterKey.Place) throws -> NewMasterKey
     ) throws {
         self.directory = directory
+        try directory.checkModes()
+        let lock = try directory.lock()
+        self.lock = lock
+        var isReady = false
+        defer { if !isReady { Glibc.close(lock) } }
         store = try MasterKeyRotation.open(directory, source)
         replacement = try KeyReplacement(of: store.masterKey.key, in: directory)
         let context = try ProcessContext.get()
@@ -39,10 +45,13 @@ package struct MasterKeyRotation {
             throw StartError("the new master key is the same as the old one; nothing was changed", .usage)
         }
         newText = try kind.text(of: newKey, in: context)
-        if newText != nil, case .variable(let name) = store.masterKey.place, Path.isTaken(directory.masterKeyFile) {
+        if newText != nil, case .variable(let name) = store.masterKey.place, Path.isTaken(Path.target(of: directory.masterKeyFile)) {
             throw StartError(
                 "\(directory.masterKeyFile) exists although the master key is in \(name), so nothing was changed; move "
                     + "that file away", .cannotCreate)
+        }
+        if newText != nil, case .variable = store.masterKey.place {
+            try KeyFolder.link(directory, to: KeyFolder(of: directory).place(for: nil))
         }
         if case .file(let path, _) = store.masterKey.place { file = path } else { file = directory.masterKeyFile }
         newPlace =
@@ -51,14 +60,13 @@ package struct MasterKeyRotation {
             case .passphrase: .file(file, isWrapped: true)
             case .variable(_, let name): .variable(name)
             }
+        isReady = true
     }
 
     /// In this order; a test stops after each.
-    package var steps: [() throws -> Void] { [writeSuccessor, reseal, replaceFile, emptyLog] }
+    package var steps: [() throws -> Void] { [writeSuccessor, reseal, replaceFile, encryptOldKey, emptyLog] }
 
     private static func open(_ directory: DataDirectory, _ source: MasterKeySource) throws -> DataStore {
-        try directory.checkModes()
-        try directory.lock()
         let store = try DataStore.open(directory, masterKey: source)
         // Another attempt would replace the record by which that key is found.
         if case .pending? = store.masterKey.fallback, let notice = store.masterKey.fallbackNotice {
@@ -68,15 +76,20 @@ package struct MasterKeyRotation {
     }
 
     package func run() throws -> Result {
+        defer { Glibc.close(lock) }
         do {
             for step in steps { try step() }
         } catch let error as DatabaseError {
             throw StartError(cannotWrite: "the database", error, at: directory.databaseFile)
         }
         try store.pool.close()
-        guard case .file = store.masterKey.place else { return Result(newKey: newPlace) }
+        return Result(newKey: newPlace, oldKeyFile: oldFile)
+    }
+
+    /// Beside the key file, unless the old key had none, or could not be moved.
+    private var oldFile: String {
         let kept = replacement.oldFile(for: file)
-        return Result(newKey: newPlace, oldKeyFile: Path.isTaken(kept) ? kept : file)
+        return Path.isTaken(kept) ? kept : "\(directory.masterKeyFile).old-\(replacement.tag)"
     }
 
     /// Writes the same master key under another passphrase; nothing is encrypted again.
@@ -85,6 +98,8 @@ package struct MasterKeyRotation {
     package static func rewrap(
         _ directory: DataDirectory, from source: MasterKeySource, to new: () throws -> NewMasterKey
     ) throws -> String {
+        try directory.checkModes()
+        try directory.lock()
         let store = try MasterKeyRotation.open(directory, source)
         defer { try? store.pool.close() }
         guard case .file(let file, true) = store.masterKey.place else {
@@ -112,14 +127,25 @@ package struct MasterKeyRotation {
     private func writeSuccessor() throws { try replacement.begin(newText, for: file, in: directory, store.pool) }
 
     private func reseal() throws {
-        let old = store.keys.engine
-        let new = try CryptoEngine(masterKey: newKey, in: old.context)
-        try store.pool.write { db in
-            for place in SealedPlace.all { try place.reseal(from: old, to: new, in: db) }
-            try StoreKeys.writeCheck(newKey, new, in: db)
-            try store.keys.chain.append([AuditEvent(system: "The master key was replaced")], in: db)
-        }
+        _ = try store.pool.write { db in try Self.reseal(store.keys, under: newKey, in: db) }
         try BackupKey(newKey).save(in: directory)
+    }
+
+    /// - Returns: the keys that the database has afterwards.
+    static func reseal(_ keys: StoreKeys, under key: MasterKey, in db: Database) throws -> StoreKeys {
+        let new = try CryptoEngine(masterKey: key, in: keys.engine.context)
+        for place in SealedPlace.all { try place.reseal(from: keys.engine, to: new, in: db) }
+        try StoreKeys.writeCheck(key, new, in: db)
+        try keys.chain.append([AuditEvent(system: "The master key was replaced")], in: db)
+        return try StoreKeys.open(new, in: db)
+    }
+
+    private func encryptOldKey() throws {
+        do {
+            try RetiredKeys(of: directory).store(store.masterKey.key, under: newKey, as: oldFile)
+        } catch let error as StartError {
+            throw StartError("the database now needs the new master key, but: \(error)", error.cause)
+        }
     }
 
     private func replaceFile() throws {

@@ -13,9 +13,21 @@ package struct Restoration: Sendable {
     package var directory: DataDirectory
     package var masterKey: MasterKeySource
     package var keepsRetentionFile: Bool = true
-    var copiesMasterKey: Bool = true
+    /// A KMS in the directory is moved aside.
+    package var replaces: Bool = false
+    package var replaysRevocations: Bool = true
+    package var acceptsUnauthenticated: Bool = false
+    /// Stops the server of the replaced data, once the backup has been verified.
+    package var stopServer: @Sendable () throws -> Void = {}
+    /// Makes this a test for that KMS, which gets no key file and no revocation.
+    var tested: DataDirectory?
     /// Returns what is wrong with a directory's `retention.conf`.
     package var retentionProblem: @Sendable (DataDirectory) -> String? = { _ in nil }
+
+    /// A folder stands for its newest backup, and nil for the folder of the automatic ones.
+    package static func file(named path: String?, of directory: DataDirectory) throws -> String {
+        try OldBackups.file(named: path, of: directory)
+    }
 
     package init(of file: String, to directory: DataDirectory, masterKey: MasterKeySource) {
         self.file = file
@@ -37,7 +49,18 @@ package struct Restoration: Sendable {
         package var deletions: [DeletionSchedule.Entry] = []
         /// False for the backup of a release without a MAC.
         package var isAuthenticated: Bool
+        /// The key that has opened the backup.
         let masterKey: MasterKey
+        /// Whether the data got a later master key than the backup's.
+        package var isResealed: Bool = false
+        /// What the later revocations have changed, or would have.
+        package var revocations: [String] = []
+        /// Whether the machine has any record of this KMS's revocations.
+        package var knowsRevocations: Bool = false
+        /// Why a revocation may be missing.
+        package var gaps: [String] = []
+        /// Where the replaced data is now.
+        package var keptData: String?
     }
 
     /// - Parameters:
@@ -46,18 +69,26 @@ package struct Restoration: Sendable {
     package func run(
         progress: @escaping (String) -> Void = { _ in }, tell: @escaping (String) -> Void
     ) throws -> Result {
-        let target = try RestoreTarget(directory)
+        let target = try RestoreTarget(directory, replaces: replaces)
         let manifest = try manifest()
-        if masterKey.file == nil, masterKey.variable == nil {
-            throw StartError(
-                "a backup does not contain the master key; "
-                    + "specify it with --master-key-file FILE or in KMSD_MASTER_KEY",
-                .noInput)
+        if tested != nil, masterKey.file == nil, masterKey.variable == nil {
+            throw StartError("specify your copy of the master key with --master-key-file FILE or in KMSD_MASTER_KEY", .noInput)
         }
+        _ = try RestoreKeys.file(of: masterKey, for: directory)
         let leftovers = target.removeLeftovers()
+        let kept = target.isOccupied ? target.keptPath : nil
+        var lock: Int32 = -1
+        defer { close(lock) }
         do {
-            var result = try target.fill { try fill($0, manifest, progress, tell) }
-            result.leftovers = leftovers
+            var result = try target.fill { temporary in
+                try fill(temporary, manifest, progress, tell) {
+                    guard target.isOccupied else { return }
+                    try stopServer()
+                    lock = try directory.lock()
+                }
+            }
+            (result.leftovers, result.keptData) = (leftovers, kept)
+            if let kept, takeArchives(of: DataDirectory(kept)) { result.archives = nil }
             return result
         } catch let error as DatabaseError {
             throw StartError(cannotWrite: "the database", error, at: directory.path)
@@ -114,19 +145,29 @@ package struct Restoration: Sendable {
 
     // MARK: The directory
 
+    /// Archives never change, so both directories can have them as hard links.
+    private func takeArchives(of old: DataDirectory) -> Bool {
+        let (from, to) = (ArchiveFolder(of: old), ArchiveFolder(of: directory))
+        if let target = Path.link(at: from.path) { return symlink(target, to.path) == 0 }
+        guard let archives = try? from.archives(), !archives.isEmpty, (try? to.make()) != nil else { return false }
+        return archives.allSatisfy { link($0.path, to.path + $0.path.dropFirst(from.path.count)) == 0 }
+    }
+
+    /// - Parameter freeze: ends all changes to the replaced data.
     private func fill(
         _ temporary: DataDirectory, _ manifest: Backup.Manifest, _ progress: @escaping (String) -> Void,
-        _ tell: @escaping (String) -> Void
+        _ tell: @escaping (String) -> Void, freeze: () throws -> Void
     ) throws -> Result {
         try copyDatabase(to: temporary, progress)
         let code = try BackupMAC.remove(from: temporary.databaseFile)
-        let found = try DataStore.masterKey(of: temporary, from: masterKey)
-        try authenticate(temporary, code: code, found)
+        let masterKeys = try KMSDatabase.openForReading(temporary.databaseFile).read { db in
+            try RestoreKeys(of: file, db, from: masterKey, for: tested ?? directory, isTest: tested != nil)
+        }
+        try authenticate(temporary, code: code, masterKeys.ofBackup)
         try DatabaseQueue(path: temporary.databaseFile).writeWithoutTransaction(KMSDatabase.makeShrinkable)
-        var keyText: Secret?
-        if copiesMasterKey, case .file(let path, _) = found.place { keyText = try MasterKeyFile.content(path) }
         // The key itself, so that nobody is asked for its passphrase again.
-        let store = try DataStore.open(temporary, masterKey: MasterKeySource(variable: found.key.text), tell: progress)
+        let store = try DataStore.open(
+            temporary, masterKey: MasterKeySource(variable: masterKeys.ofBackup.text), as: .backup, tell: progress)
         let verification = try store.pool.read { db in
             try Verification.run(db, store.keys.engine, progress: progress, tell: tell)
         }
@@ -154,19 +195,34 @@ package struct Restoration: Sendable {
             let identity = try ServerIdentity(opening: authority, .authority, by: store.keys.engine)
             try temporary.write(Secret(try identity.certificate.pem()), to: temporary.authorityFile, mode: 0o644)
         }
-        let deletions = try store.pool.read { db in try DeletionSchedule.all(in: db) }
+        var result = Result(time: manifest.time, verification: verification, isAuthenticated: code != nil, masterKey: masterKeys.ofBackup)
+        if tested == nil {
+            result.masterKeyFile = try masterKeys.install(for: directory)
+            try freeze()
+            try catchUp(store, masterKeys, from: Timestamp(utc: manifest.time) ?? .never, &result)
+            try BackupKey(masterKeys.latest.key).save(in: temporary)
+        }
+        result.deletions = try store.pool.read { db in try DeletionSchedule.all(in: db) }
         let link = try store.pool.read { db in try AuditStore.link(in: db) } ?? AuditLink()
+        if link.archived.sequence > link.deleted.sequence { result.archives = ArchiveFolder(of: directory).path }
         try store.pool.writeWithoutTransaction { db in _ = try db.checkpoint(.truncate) }
         try store.pool.close()
         try FileCheck.sync(temporary.databaseFile)
-        BackupStatus.create(in: temporary, start: Timestamp(utc: manifest.time))
-        // The key is written last, so that an interrupted restore rarely leaves a copy of it.
-        if let keyText { try temporary.write(keyText, to: temporary.masterKeyFile, mode: 0o600) }
-        return Result(
-            time: manifest.time, verification: verification,
-            masterKeyFile: keyText == nil ? nil : directory.masterKeyFile,
-            archives: link.archived.sequence > link.deleted.sequence ? ArchiveFolder(of: directory).path : nil,
-            deletions: deletions, isAuthenticated: code != nil, masterKey: found.key)
+        BackupStatus.create(in: temporary)
+        if let start = Timestamp(utc: manifest.time) { BackupStatus.record((start, Path.resolved(file) ?? file), in: temporary) }
+        if let file = result.masterKeyFile { try KeyFolder.link(temporary, to: file) }
+        return result
+    }
+
+    /// Repeats the later rotations of the master key, and the later revocations.
+    private func catchUp(_ store: DataStore, _ masterKeys: RestoreKeys, from time: Timestamp, _ result: inout Result) throws {
+        let later = LaterRevocations(of: directory, backup: file, store.keys.revocations)
+        (result.knowsRevocations, result.gaps, result.isResealed) = (!later.entries.isEmpty, later.gaps, masterKeys.isRotated)
+        result.revocations = try store.pool.write { db in
+            var keys = store.keys
+            if masterKeys.isRotated { keys = try MasterKeyRotation.reseal(keys, under: masterKeys.latest.key, in: db) }
+            return try Replay(with: keys, in: db).run(later.entries, at: time, applies: replaysRevocations)
+        }
     }
 
     /// The backup may have been restored to recover one of these objects, and it lacks later cancellations.
@@ -178,16 +234,19 @@ package struct Restoration: Sendable {
         }
     }
 
-    private func authenticate(_ copy: DataDirectory, code: [UInt8]?, _ masterKey: FoundMasterKey) throws {
+    private func authenticate(_ copy: DataDirectory, code: [UInt8]?, _ masterKey: MasterKey) throws {
         if let code {
-            if try Secret(BackupMAC.code(of: copy.databaseFile, BackupKey(masterKey.key))).equals(Secret(code)) {
-                return
-            }
+            if try Secret(BackupMAC.code(of: copy.databaseFile, BackupKey(masterKey))).equals(Secret(code)) { return }
         } else {
             let check = try KMSDatabase.openForReading(copy.databaseFile).read { db in
-                try StoreKeys.check(DataStore.engine(copy, masterKey, in: db), in: db)
+                try StoreKeys.check(CryptoEngine(masterKey: masterKey, in: ProcessContext.get()), in: db)
             }
-            if check != .whole { return }
+            if check == .withoutBackupKey || check == .withoutHead {
+                guard !acceptsUnauthenticated, tested == nil else { return }
+                throw StartError(
+                    "an early release wrote \(file), so edited permissions cannot be detected, and nothing was restored; "
+                        + "if nobody could have changed the file, add --unauthenticated", .data)
+            }
         }
         throw StartError("the backup \(file) is damaged or was edited, so nothing was restored; use another one", .data)
     }

@@ -6,35 +6,76 @@ internal import KMSSupport
 /// The directory that `kmsd restore` creates. It is filled under another name and then renamed, so that it is complete or
 /// absent. A mount point cannot be renamed over, so it is filled in place.
 struct RestoreTarget {
-    private let directory: DataDirectory
-    private let isMountPoint: Bool
+    private enum State { case free, mountPoint, occupied }
 
-    /// - Throws: `StartError` if the name is taken by anything but an empty directory or a mount point.
-    init(_ directory: DataDirectory) throws(StartError) {
+    private let directory: DataDirectory
+    private let state: State
+
+    /// Whether the directory has a KMS, which is moved aside.
+    var isOccupied: Bool { state == .occupied }
+
+    /// - Parameter replaces: the directory may have a KMS.
+    /// - Throws: `StartError` if the name is taken by anything else but an empty directory or a mount point.
+    init(_ directory: DataDirectory, replaces: Bool) throws(StartError) {
         try directory.checkName()
+        self.directory = directory
         let path = directory.path
         let isLink = Path.target(of: path) != path
         // Renaming "." always fails. Linux checks first whether both names are on one mount, also for a bind mount.
         let isMountPoint = !isLink && rename(path + "/.", path) != 0 && errno == EXDEV
         let isEmpty = !isLink && (try? GivenFile.names(inFolder: path))?.isEmpty ?? false
-        guard isMountPoint || isEmpty || !Path.isTaken(path) else {
-            let what = isLink ? "a symbolic link" : "not an empty directory"
-            throw StartError("\(path) is \(what); nothing was changed. Specify a new directory", .cannotCreate)
+        let hasKMS = [directory.databaseFile, directory.masterKeyFile, directory.authorityFile].contains(where: Path.isTaken)
+        func refusal(_ what: String, _ remedy: String) -> StartError {
+            StartError("\(path) is \(what); nothing was changed. \(remedy)", .cannotCreate)
         }
-        self.directory = directory
-        self.isMountPoint = isMountPoint
+        if isLink { throw refusal("a symbolic link", "Specify a new directory, or the link's target") }
+        if isMountPoint {
+            guard !replaces || !hasKMS || DirectoryClaim.Command.unfinished(in: directory) != nil else {
+                throw refusal("a mount point, which cannot be moved aside", "Move its files elsewhere, and restore again")
+            }
+            state = .mountPoint
+        } else if isEmpty || !Path.isTaken(path) {
+            state = .free
+        } else {
+            guard hasKMS else { throw refusal("not an empty directory", "Specify a new directory") }
+            guard replaces else { throw refusal("not an empty directory", "Add --replace, which keeps the present data") }
+            state = .occupied
+        }
     }
 
-    private var stagingPrefix: String { directory.path + ".unfinished-" }
+    /// The data that restores have moved aside.
+    static func keptDirectories(of directory: DataDirectory) -> [DataDirectory] {
+        let parent = Path.parent(of: directory.absolutePath)
+        let paths = ((try? GivenFile.names(inFolder: parent)) ?? []).map { parent == "/" ? "/" + $0 : parent + "/" + $0 }
+        return paths.filter { $0.hasPrefix(directory.absolutePath + "-before") }.map(DataDirectory.init)
+    }
+
+    /// Where the present data goes.
+    var keptPath: String {
+        var (path, number) = (directory.absolutePath + "-before", 1)
+        while Path.isTaken(path) {
+            number += 1
+            path = "\(directory.absolutePath)-before-\(number)"
+        }
+        return path
+    }
+
+    private var stagingPrefix: String { directory.absolutePath + ".unfinished-" }
 
     /// - Parameter body: writes the files into the directory that it gets.
     func fill<Value>(_ body: (DataDirectory) throws -> Value) throws -> Value {
-        guard !isMountPoint else { return try DirectoryClaim(directory, for: .restore).fill { try body(directory) } }
+        guard state != .mountPoint else { return try DirectoryClaim(directory, for: .restore).fill { try body(directory) } }
         let staging = try makeStaging()
         do {
             let value = try DirectoryClaim(staging, for: .restore).fill { try body(staging) }
-            guard rename(staging.path, directory.path) == 0 else {
-                throw StartError(cannot: "create \(directory.path)", errno, otherwise: .cannotCreate)
+            let kept = keptPath
+            guard !isOccupied || rename(directory.absolutePath, kept) == 0 else {
+                throw StartError(cannot: "rename \(directory.path) to \(kept)", errno, otherwise: .cannotCreate)
+            }
+            guard rename(staging.path, directory.absolutePath) == 0 else {
+                let number = errno
+                if isOccupied { rename(kept, directory.absolutePath) }
+                throw StartError(cannot: "create \(directory.path)", number, otherwise: .cannotCreate)
             }
             try FileCheck.sync(Path.parent(of: directory.path))
             return value
@@ -64,7 +105,7 @@ struct RestoreTarget {
     ///
     /// - Returns: the other ones.
     func removeLeftovers() -> [String] {
-        let parent = Path.parent(of: directory.path)
+        let parent = Path.parent(of: directory.absolutePath)
         let prefix = stagingPrefix.split(separator: "/").last.map(String.init) ?? stagingPrefix
         let names = ((try? GivenFile.names(inFolder: parent)) ?? []).filter { $0.hasPrefix(prefix) }
         return names.sorted().map { parent + "/" + $0 }.filter { !remove(DataDirectory($0)) }

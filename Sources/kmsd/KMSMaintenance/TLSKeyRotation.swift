@@ -7,13 +7,13 @@ internal import OpenSSLCrypto
 /// `kmsd rotate-tls-key`: a new key for the built-in server certificate, in a data directory that nobody serves.
 package enum TLSKeyRotation {
     /// - Returns: the SHA-256 hash of the new public key, in base64.
-    package static func run(in directory: DataDirectory, masterKey: MasterKeySource) throws -> String {
+    package static func run(in directory: DataDirectory, masterKey: MasterKeySource, tell: (String) -> Void = { _ in }) throws -> String {
         try directory.checkModes()
         try directory.lock()
-        let store = try DataStore.open(directory, masterKey: masterKey)
+        let store = try DataStore.open(directory, masterKey: masterKey, tell: tell)
         defer { try? store.pool.close() }
         do {
-            return try store.pool.write { db in try replace(with: store.keys, in: db) }
+            return try store.change(tell: tell) { db in try replace(with: store.keys, in: db) }
         } catch let error as DatabaseError {
             throw StartError(cannotWrite: "the database", error, at: directory.databaseFile)
         }
@@ -31,6 +31,7 @@ package enum TLSKeyRotation {
         // Only the server knows `tls.names`. It certifies this key for the right names when it starts.
         let server = try issuer.issue(for: ServerNames([]))
         try TLSIdentityStore.set(.server, try server.sealed(.server, by: keys.engine), in: db)
+        try Revocations.note(.tlsKey, "", in: db)
         try keys.chain.append([AuditEvent(system: "The key of the server certificate was replaced")], in: db)
         let hash = try Digest.hash(try server.key.subjectPublicKeyInfo(), .sha256, in: keys.engine.context)
         return Data(hash).base64EncodedString()

@@ -32,6 +32,9 @@ package final class KMSCore: Sendable {
     package let guardedGroups: GuardedGroups
     package let transientKeys: TransientKeys
     package let multiPart: MultiPart
+    let rows: RowMACs
+    private let revocations: Revocations
+    let backups: BackupWatch
     let fleet: Fleet
     let isStandby: Locked<Bool> = Locked(false)
     /// Tests today's settings and TLS files.
@@ -46,12 +49,14 @@ package final class KMSCore: Sendable {
         throttleClock: @escaping @Sendable () -> ContinuousClock.Instant = { ContinuousClock.now }
     ) throws {
         pool = store.pool
-        logs = LogReaders(try KMSDatabase.readers(pool.path, most: LogReaders.most), limit: logSearchLimit)
+        logs = LogReaders(try KMSDatabase.readers(pool.path, most: LogReaders.most, rows: store.keys.rows), limit: logSearchLimit)
         pulse = try KMSDatabase.openForReading(pool.path)
         engine = store.keys.engine
         transientKeys = store.keys.transientKeys
         multiPart = MultiPart(engine: engine)
         chain = store.keys.chain
+        (rows, revocations) = (store.keys.rows, store.keys.revocations)
+        backups = BackupWatch(store, logger: logger)
         let directory = Path.parent(of: pool.path)
         room = DiskRoom(directory: directory, logger: logger)
         storage = StorageHealth(room: room, logger: logger)
@@ -60,7 +65,7 @@ package final class KMSCore: Sendable {
             flusher: WALFlusher(database: pool.path, blocking: blocking, storage: storage), logger: logger)
         sessions = Sessions(in: engine.context, limits: limits, logger: logger)
         guardedGroups = try pool.read { db in try GuardedGroups(db) }
-        fleet = try Fleet(databaseAt: pool.path)
+        fleet = try Fleet(databaseAt: pool.path, rows: rows)
         self.blocking = blocking
         throttle = LoginThrottle(rules: limits.login, now: throttleClock)
         var codeRules = limits.login
@@ -115,9 +120,16 @@ package final class KMSCore: Sendable {
     ) async throws -> Value {
         try storage.checkRoom()
         defer { fleet.changes.add() }
-        return try await storage.observing {
-            try await pool.writeWithoutTransaction { [audit] db in try audit.transaction(in: db) { try body($0) } }
+        let (value, hasRevocations) = try await storage.observing {
+            try await pool.writeWithoutTransaction { [audit, revocations] db in
+                try audit.transaction(in: db) { db in
+                    let (value, events) = try body(db)
+                    return ((value, try revocations.record(in: db)), events)
+                }
+            }
         }
+        if hasRevocations { await backups.copyRevocations() }
+        return value
     }
 
     /// Ends all connections to the database. The last one is the one that writes, which then leaves no log behind.
@@ -147,10 +159,10 @@ extension KMSCore {
     /// - Throws: `StartError` for a missing or wrong master key and a database that does not open.
     package static func open(
         _ directory: DataDirectory, masterKey source: MasterKeySource = .init(), flushAudit: AuditLog.Flush = .soon,
-        limits: Limits = Limits(), logger: Logger
+        limits: Limits = Limits(), as role: DataStore.Role = .primary, logger: Logger
     ) async throws -> KMSCore {
         try KMSCore(
-            store: try DataStore.open(directory, masterKey: source) { logger.notice("\($0)") }, flushAudit: flushAudit,
+            store: try DataStore.open(directory, masterKey: source, as: role) { logger.notice("\($0)") }, flushAudit: flushAudit,
             limits: limits, logger: logger)
     }
 }

@@ -38,8 +38,11 @@ package struct Server: Sendable {
         try directory.lock()
         DiskRoom.giveWhenFull(directory, logger: logger)
         let limits = FileLimit.fitting(settings.limits, logger: logger)
+        if !settings.isStandby { BackupWatch.backUpBeforeUpgrade(directory, logger: logger) }
         let core = try await KMSCore.open(
-            directory, masterKey: masterKey, flushAudit: settings.flushAudit, limits: limits, logger: logger)
+            directory, masterKey: masterKey, flushAudit: settings.flushAudit, limits: limits,
+            as: settings.isStandby ? .standby : .primary, logger: logger)
+        let edits = EditWatch(core: core, logger: logger)
         core.isStandby.withLock { $0 = settings.isStandby }
         await core.lookAtDisk()
         await AuthorityFile(directory: directory, core: core, logger: logger).lookAfter(isNeeded: settings.tls == nil)
@@ -84,6 +87,9 @@ package struct Server: Sendable {
             // The primary may have cancelled a deletion since the backup.
             async let _ = settings.isStandby ? () : deletions.run()
             async let _ = FleetWatch(core: core).run()
+            async let _ = edits.run()
+            // A standby has nothing that the primary's backups lack.
+            async let _ = settings.isStandby ? () : core.backups.run(in: directory)
             try await service.run {
                 let new = onReload()
                 await certificate.reload(new)

@@ -16,20 +16,20 @@ struct BackupCommand: ParsableCommand {
 
     @Flag(
         help: """
-            If space is short, delete the oldest nightly backups (kmsd-Mon to kmsd-Sun) next to the file. The newest \
+            If space is short, delete the oldest automatic backups next to the file. The newest \
             intact one is always kept.
             """)
     var prune = false
 
-    @Argument(help: "Path of the backup file to write.")
-    var file: String
+    @Argument(help: "Path of the backup file to write. Default: a new file among the automatic backups.")
+    var file: String?
 
     func run() throws {
         var backup = Backup(of: data.directory, to: file)
         backup.overwrites = force
         backup.prunes = prune
         let result = try backup.run { Output.line("deleted:        \($0), to free up space") }
-        Output.line("backup:         \(file) (\(result.size) bytes)")
+        Output.line("backup:         \(file ?? result.file) (\(result.size) bytes)")
         Output.line("holds:          \(result.objects) objects, \(result.auditRecords) audit records")
         if let kept = result.keptAside {
             Output.line("kept:           \(kept), the file's earlier content; it may have keys that this KMS lacks")

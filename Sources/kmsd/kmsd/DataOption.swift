@@ -5,14 +5,12 @@ import KMSStore
 
 struct DataOption: ParsableArguments {
     @Option(
-        help: ArgumentHelp("Data directory. Default: KMSD_DATA if set, otherwise \(Self.packaged).", valueName: "dir"))
+        help: ArgumentHelp("Data directory. Default: KMSD_DATA if set, otherwise \(DataDirectory.packaged).", valueName: "dir"))
     var data: String?
-
-    private static var packaged: String { "/var/lib/kmsd/data" }
 
     var directory: DataDirectory {
         if let data { return DataDirectory(data) }
-        guard let variable = getenv("KMSD_DATA"), variable.pointee != 0 else { return DataDirectory(Self.packaged) }
+        guard let variable = getenv("KMSD_DATA"), variable.pointee != 0 else { return DataDirectory(DataDirectory.packaged) }
         return DataDirectory(String(cString: variable))
     }
 }

@@ -39,7 +39,7 @@ struct Init: ParsableCommand {
             """)
     var masterKey = MasterKeyKind.file
 
-    @Option(help: "Create the master key file at this path instead of in the data directory.")
+    @Option(help: "Create the master key file at this path instead of in /var/lib/kmsd-key, or DIR-key for another directory.")
     var masterKeyFile: String?
 
     @Option(
@@ -71,7 +71,8 @@ struct Init: ParsableCommand {
             passphraseVariable: "KMSD_PASSPHRASE")
         let result = try initialization.run()
         Output.line("data directory: \(initialization.directory.path)")
-        Output.line("master key:     \(masterKeyPlace(initialization.directory))")
+        Output.line("master key:     \(masterKeyPlace(result.masterKeyFile ?? ""))")
+        Output.line("backups:        \(initialization.directory.backups.path) (kmsd writes them; copy them to another machine)")
         Output.line("CA certificate: \(initialization.directory.authorityFile) (clients trust this one)")
         Output.line("server names:   \(result.hosts.joined(separator: " "))")
         Output.line(
@@ -90,9 +91,8 @@ struct Init: ParsableCommand {
         return host.contains(":") ? "[\(host)]" : host
     }
 
-    private func masterKeyPlace(_ directory: DataDirectory) -> String {
-        let file = masterKeyFile ?? directory.masterKeyFile
-        return switch masterKey {
+    private func masterKeyPlace(_ file: String) -> String {
+        switch masterKey {
         case .file: "\(file) (keep a copy elsewhere)"
         case .passphrase: "\(file), under the passphrase (keep a copy of both elsewhere)"
         case .environment: "the one in KMSD_MASTER_KEY, which is stored nowhere (keep a copy)"

@@ -13,6 +13,8 @@ struct ResetOptions: ParsableArguments {
     var user: String?
 
     func reset() -> CredentialReset {
-        CredentialReset(of: user, in: data.directory, masterKey: masterKey.source())
+        var reset = CredentialReset(of: user, in: data.directory, masterKey: masterKey.source())
+        reset.tell = Output.complain
+        return reset
     }
 }

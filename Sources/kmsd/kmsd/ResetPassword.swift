@@ -22,7 +22,6 @@ struct ResetPassword: ParsableCommand {
             .setPassword(try NewSecret.password(file: passwordFile, variable: "KMSD_NEW_PASSWORD"))
         Output.line("user:           \(result.email)")
         if let password = result.generatedPassword { Output.line("password:       \(password.text)") }
-        Output.noteThatRestoreUndoesThis()
         if result.hadTOTP { Output.complain("the user also has a second factor; if it is lost, run kmsd reset-totp") }
         if !result.canLogIn { Output.complain("the user is disabled; an administrator has to enable the login") }
     }

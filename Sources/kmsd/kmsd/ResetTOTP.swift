@@ -15,6 +15,5 @@ struct ResetTOTP: ParsableCommand {
         let result = try options.reset().removeTOTP()
         Output.line("user:           \(result.email)")
         Output.line("second factor:  \(result.hadTOTP ? "removed" : "none was set up")")
-        Output.noteThatRestoreUndoesThis()
     }
 }

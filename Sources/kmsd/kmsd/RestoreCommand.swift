@@ -7,7 +7,8 @@ import KMSStore
 struct RestoreCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "restore", abstract: "Restore a data directory from a backup and the master key.")
+            commandName: "restore", abstract: "Restore a data directory from a backup and the master key.",
+            discussion: "The command repeats each later revocation that this machine knows of, and lists them.")
     }
 
     @OptionGroup var data: DataOption
@@ -18,48 +19,76 @@ struct RestoreCommand: ParsableCommand {
     @Flag(help: "Do not restore the backup's retention.conf. The audit log then has only the limits of kmsd.conf.")
     var ignoreRetention: Bool = false
 
+    @Flag(help: "Replace the directory's KMS, and keep its data as DIR-before. This stops and starts kmsd.service.")
+    var replace: Bool = false
+
+    @Flag(help: "Only list the later revocations, such as an attacker's. Everything that they revoked works again.")
+    var ignoreRevocations: Bool = false
+
+    @Flag(help: "Accept a backup of release 0.2.0 or earlier, in which edited permissions cannot be detected.")
+    var unauthenticated: Bool = false
+
     @OptionGroup var masterKey: MasterKeyOptions
 
-    @Argument(help: "Backup file created by kmsd backup.")
-    var file: String
+    @Argument(help: "Backup file, or a folder for its newest one. Default: the folder of the automatic backups.")
+    var file: String?
 
     func run() throws {
         let directory = data.directory
         let line = ProgressLine(isWanted: progress)
         defer { line.clear() }
-        var restoration = Restoration(of: file, to: directory, masterKey: masterKey.source())
+        var restoration = Restoration(
+            of: try Restoration.file(named: file, of: directory), to: directory, masterKey: masterKey.source())
         restoration.keepsRetentionFile = !ignoreRetention
         restoration.retentionProblem = { Settings.retentionProblem(in: $0) }
-        let result = try restoration.run(progress: line.show) {
+        restoration.replaces = replace
+        restoration.replaysRevocations = !ignoreRevocations
+        restoration.acceptsUnauthenticated = unauthenticated
+        var summary = ""
+        let isRunning = try PackagedService.around(directory) { service in
+            restoration.stopServer = service.stop
+            let result = try restoration.run(progress: line.show) {
+                line.clear()
+                Output.line($0)
+            }
             line.clear()
-            Output.line($0)
+            show(result, of: restoration.file)
+            summary = result.verification.summary
         }
-        line.clear()
+        var steps = ["on each web server: kmsctl nginx sync, and kmsctl status", "finally: kmsd test-backup with your copy of the master key"]
+        if isRunning {
+            Output.line("kmsd.service:   running again")
+        } else {
+            steps.insert(directory.isPackaged ? "systemctl enable --now kmsd" : "start kmsd", at: 0)
+            steps.insert("if the renewer was lost too: kmsctl login, and kmsctl renewer setup --replace", at: 1)
+        }
+        Output.line("next:           " + steps.joined(separator: "\n                "))
+        Output.line(summary)
+    }
+
+    private func show(_ result: Restoration.Result, of file: String) {
+        let directory = data.directory
         Output.line("data directory: \(directory.path)")
-        Output.line("backup of:      \(result.time)")
-        Output.line("master key:     \(result.masterKeyFile ?? "the one in KMSD_MASTER_KEY, which is stored nowhere")")
+        Output.line("backup of:      \(result.time) (\(file))")
+        let key = result.masterKeyFile ?? "the one in KMSD_MASTER_KEY, which is stored nowhere"
+        Output.line("master key:     \(key)\(result.isResealed ? " (not the backup's, but its successor)" : "")")
         Output.line("CA certificate: \(directory.authorityFile) (clients trust this one)")
+        if let kept = result.keptData { Output.line("replaced data:  \(kept) (it has the keys that are newer than the backup)") }
         if let archives = result.archives {
             Output.line("not restored:   archives of the audit log; copy them to \(archives)")
         }
         if ignoreRetention { Output.line("not restored:   retention.conf; set the audit log's limits in kmsd.conf") }
-        if !result.isAuthenticated {
-            Output.line(
-                "warning:        an earlier release wrote this backup, so edited permissions cannot be detected")
+        for change in result.revocations { Output.line((ignoreRevocations ? "not repeated:   " : "revoked again:  ") + change) }
+        for gap in result.gaps { Output.line("warning:        a revocation may be missing: \(gap)") }
+        if !result.knowsRevocations {
+            Output.line("revoke again:   whatever you revoked after the backup, because this machine has no record of it")
         }
-        Output.line("valid again:    any key or credential that was revoked after the backup; revoke it again")
-        Output.line("save again:     the master key, if you rotated it after the backup: kmsd has the old one again")
         for deletion in result.deletions {
             Output.line("postponed:      the deletion of \(deletion.name.quoted), to \(deletion.date.rfc3339)")
         }
-        if !result.deletions.isEmpty { Output.line("to keep a key:  start kmsd, and run kmsctl key restore NAME") }
+        if !result.deletions.isEmpty { Output.line("to keep a key:  run kmsctl key restore NAME") }
         for leftover in result.leftovers {
             Output.line("left over:      \(leftover), from an interrupted restore; it may hold a master key")
         }
-        Output.line("next:           systemctl enable --now kmsd kmsd-backup.timer")
-        Output.line("                if the renewer was lost too: kmsctl login, and kmsctl renewer setup --replace")
-        Output.line("                on each web server: kmsctl nginx sync, and kmsctl status")
-        Output.line("                finally: systemctl start kmsd-backup, and kmsd test-backup with your copy")
-        Output.line(result.verification.summary)
     }
 }

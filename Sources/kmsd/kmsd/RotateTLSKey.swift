@@ -15,9 +15,8 @@ struct RotateTLSKey: ParsableCommand {
     @OptionGroup var masterKey: MasterKeyOptions
 
     func run() throws {
-        let hash = try TLSKeyRotation.run(in: data.directory, masterKey: masterKey.source())
+        let hash = try TLSKeyRotation.run(in: data.directory, masterKey: masterKey.source(), tell: Output.complain)
         Output.line("new public key: sha256//\(hash)")
         Output.line("next step:      update the clients that pin the old key, then start kmsd")
-        Output.noteThatRestoreUndoesThis()
     }
 }

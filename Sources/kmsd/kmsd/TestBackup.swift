@@ -11,6 +11,7 @@ struct TestBackup: ParsableCommand {
             discussion: """
                 The command restores into a temporary directory, which it then deletes. For example:
                   kmsd test-backup --master-key-file /safe/master.key
+                  ssh vault cat kmsd-backup/kmsd-20270105T020000Z | kmsd test-backup --master-key-file /safe/master.key -
                 """)
     }
 
@@ -21,7 +22,7 @@ struct TestBackup: ParsableCommand {
     @Option(help: ArgumentHelp("Where to create the temporary directory.", valueName: "dir"))
     var scratch: String = "/var/tmp"
 
-    @Argument(help: "Backup file. Default: the newest nightly backup, which must have the current master key.")
+    @Argument(help: "Backup file, a folder for its newest one, or - for standard input. Default: the folder of the automatic backups.")
     var file: String?
 
     func run() throws {
@@ -38,14 +39,18 @@ struct TestBackup: ParsableCommand {
         Output.line("backup:         \(test.file), of \(result.restored.time)")
         Output.line(result.restored.verification.summary)
         switch result.masterKey {
-        case .current: Output.line("Your copy of the master key restores this backup, and is the current master key.")
+        case .current:
+            if !test.isElsewhere, !TestedMasterKey(in: data.directory).hasBackupElsewhere {
+                Output.line("next:           this file would be lost with kmsd's disk; copy the backups elsewhere, and test a copy")
+            }
+            Output.line("Your copy of the master key restores this backup, and is the current master key.")
         case .notCompared:
             Output.line("Your copy of the master key restores this backup. It was not compared with a live KMS.")
         case .other:
             let problem =
-                "the KMS in \(data.directory.path) has another master key, so this copy restores no new backup; "
-                + "copy the current master key, take a backup, and test again"
-            guard file != nil else { throw StartError(problem, .data) }
+                "the KMS in \(data.directory.path) has another master key than this backup; "
+                + "copy the current master key, run kmsd backup, and test again"
+            guard file == test.file else { throw StartError(problem, .data) }
             Output.line("warning:        \(problem)")
         }
     }

@@ -1,12 +1,12 @@
 """Lists of more than one page: all of them are shown, and what is on the last page is found by its name."""
 
 import json
-import sqlite3
 import uuid
 
 import pytest
 
 from kms import running_kms
+from kmsd_checks.authentic_rows import authentic_change
 from kmsd_checks.copied_rows import copy_row
 from processes import PATIENCE
 
@@ -27,7 +27,7 @@ def long_kms(binaries, tmp_path_factory):
 
 def fill(server):
     """Copies of the first ones, in the database itself: a thousand passwords would take minutes."""
-    with sqlite3.connect(server.data / "kmsd.sqlite", timeout=PATIENCE) as database:
+    with authentic_change(server.data) as database:
         (user,) = database.execute("SELECT user_id FROM user").fetchone()
         for number in range(1, COUNT):
             ids = {name: str(uuid.uuid4()) for name in ("group", "app", "user")}
@@ -95,7 +95,7 @@ def test_approval_requests(long_kms):
     draft = {"method": "DELETE", "operation": f"/crypto/v1/keys/{kid}"}
     first = long_kms.ask("POST", "/sys/v1/approval_requests", draft)["request_id"]
     others = {str(uuid.uuid4()) for _ in range(COUNT)}
-    with sqlite3.connect(long_kms.data / "kmsd.sqlite", timeout=PATIENCE) as database:
+    with authentic_change(long_kms.data) as database:
         (attributes,) = database.execute("SELECT attributes FROM approval_request").fetchone()
         for other in others:
             changes = {"request_id": other, "attributes": attributes.replace(first, other)}

@@ -4,10 +4,10 @@ import base64
 import hashlib
 import json
 import re
-import sqlite3
 from contextlib import closing
 
 import pytest
+from kmsd_checks.authentic_rows import authentic_change
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from processes import run
@@ -386,7 +386,7 @@ def test_what_waits_is_sealed_and_survives_a_restart(new_kms, rest_client, canar
     server.kill9()
     assert not any(text in (server.data / "kmsd.sqlite").read_bytes() for text in (canary.encode(), plain.encode()))
     assert not any(text in (server.data / "kmsd.sqlite-wal").read_bytes() for text in (canary.encode(), plain.encode()))
-    with closing(sqlite3.connect(server.data / "kmsd.sqlite")) as database, database:
+    with authentic_change(server.data) as database:
         change = "UPDATE approval_request SET {} = 1 WHERE request_id = ?"
         database.execute(change.format("expiry"), (expired["request_id"],))
         database.execute(change.format("started_at"), (interrupted["request_id"],))

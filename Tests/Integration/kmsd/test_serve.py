@@ -7,6 +7,7 @@ from contextlib import closing
 import pytest
 
 from kmsd_api import basic
+from kmsd_checks.authentic_rows import authentic_change
 from processes import clean_environment, output_of, run
 
 LONG_AGO = "20200101T000000Z"
@@ -31,7 +32,7 @@ def stopped(new_module_kms):
 
 
 def make_overdue(kms):
-    with closing(sqlite3.connect(kms.data / "kmsd.sqlite")) as db, db:
+    with authentic_change(kms.data) as db:
         change = f"json_set(attributes, '$.scheduled_deletion.date', '{LONG_AGO}')"
         db.execute(f"UPDATE sobject SET attributes = {change} WHERE name = 'overdue'")
 

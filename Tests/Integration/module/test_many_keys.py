@@ -1,13 +1,13 @@
 """Ten thousand keys in the account: how soon a host has the one that it wants, and what that costs."""
 
 import json
-import sqlite3
 import time
 import uuid
 from contextlib import closing
 
 import pytest
 from certificates import make_rsa_key, public_half
+from kmsd_checks.authentic_rows import authentic_change
 from kmsd_checks.copied_rows import copy_row
 from services.fault_server import FaultServer
 from kms import RSA_KEY, running_kms, write_configuration
@@ -34,7 +34,7 @@ def fill(kms, public_key: str):
         name: kms.ask(method, "/crypto/v1/keys", body | {"name": name}, "Basic " + kms.api_key)["kid"]
         for name, method, body in (("rsa", "PUT", rsa), ("ec", "POST", ec))
     }
-    with closing(sqlite3.connect(kms.data / "kmsd.sqlite", timeout=PATIENCE)) as database, database:
+    with authentic_change(kms.data) as database:
         for name, kid in kids.items():
             (first,) = database.execute("SELECT attributes FROM sobject WHERE kid = ?", [kid]).fetchone()
             others = {str(uuid.uuid4()): f"{name}-{number}" for number in range(1, KEYS // 2)}

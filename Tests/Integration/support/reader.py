@@ -54,8 +54,10 @@ class Operator:
 
     def prove_backup(self) -> str:
         """Copies kmsd's master key and tests a backup with the copy, as backup.md says. Status warns until then."""
-        steps = [code_block("backup.md", words) for words in ("install -m 0600", "kmsd test-backup")]
-        return self.shell("mkdir -p /safe\n" + "".join(steps))
+        steps = [code_block("backup.md", words) for words in ("install -m 0600", "cp -a", "kmsd test-backup")]
+        # This machine has no second disk, so a pipe stands for another machine.
+        piped = "cat $(ls /backup/kmsd-2* | tail -n 1) | " + steps[-1].replace(" /backup", " -")
+        return self.shell("mkdir -p /safe /backup\n" + "".join(steps) + piped)
 
 
 class Reader(Operator):

@@ -164,7 +164,7 @@ struct BackupTests {
                 for name in ["restore.unfinished", file] { try leftover[name].write([]) }
             }
             #expect(try stage.restoration().run { _ in }.leftovers == [stage.folder["data.unfinished-b"].path])
-            #expect(stage.folder.names == ["backup", "data", "data.unfinished-b"])
+            #expect(stage.folder.names == ["backup", "data", "data-key", "data.unfinished-b"])
             #expect(stage.folder["data.unfinished-b"].names.contains("master.key"))
         }
     }
@@ -198,7 +198,14 @@ struct BackupTests {
             let admin = try await kms.administrator()
             #expect(try await !kms.ask(.get, "/sys/v1/backup", as: admin).text.contains("has every key"))
             try stage.testBackup()
+            try await kms.ask(.get, "/sys/v1/backup", as: admin).expect(200, "survive kmsd's disk")
+            let key = try DataStore.masterKey(of: kms.directory, from: .init()).key
+            try TestedMasterKey(in: kms.directory).record(id: key.id(in: kms.core.engine.context), isElsewhere: true)
             try await kms.ask(.get, "/sys/v1/backup", as: admin).expect(200, "has every key")
+            let moved = stage.folder["moved"].path
+            #expect(rename(stage.backup.path, moved) == 0)
+            try await kms.ask(.get, "/sys/v1/backup", as: admin).expect(200, "has not been backed up")
+            #expect(rename(moved, stage.backup.path) == 0)
             let previous = stage.backup.content
             try kms.directory.files["backup.mac"].write([UInt8](repeating: 0, count: 32))
             try await kms.signingKey("newer", stage.app)

@@ -31,14 +31,14 @@ struct DataDirectoryTests {
         expectFailure(.cannotCreate, "master.key") { try initialization.run() }
         initialization.adminPassword = Secret("seven..")
         expectFailure(.usage, "shorter than 8") { try initialization.run() }
-        #expect(files.names.map { files[$0].content } == before && folder.names == ["data", "kmsd.conf"])
+        #expect(files.names.map { files[$0].content } == before && folder.names == ["data", "data-key", "kmsd.conf"])
     }
 
     @Test("data that others can read, that is unfinished, or that another kmsd uses is refused")
     func opening() throws {
         let directory = try TestDirectory.make()
         let files = directory.files
-        defer { files.remove() }
+        defer { directory.remove() }
         func open() throws {
             try directory.checkModes()
             _ = try DataStore.masterKey(of: directory, from: MasterKeySource())
@@ -71,7 +71,7 @@ struct DataDirectoryTests {
         ])
     func changed(sql: String, cause: StartError.Cause, words: String) throws {
         let directory = try TestDirectory.make()
-        defer { directory.files.remove() }
+        defer { directory.remove() }
         try DatabaseQueue(path: directory.databaseFile).write { try $0.execute(sql: sql) }
         expectFailure(cause, words) { try DataStore.open(directory, masterKey: MasterKeySource()) }
     }
@@ -80,7 +80,7 @@ struct DataDirectoryTests {
     func incompleteCopy() async throws {
         try await TestKMS.run { kms in
             let copy = try TestDirectory.make()
-            defer { copy.files.remove() }
+            defer { copy.remove() }
             _ = try await kms.app("web")
             #expect(await kms.core.audit.settleAndEmpty())
             for name in ["audit.journal-0", "audit.journal-1"] {
@@ -127,7 +127,7 @@ struct DataDirectoryTests {
     @Test("change-passphrase refuses a master key that has no passphrase")
     func noPassphrase() throws {
         let directory = try TestDirectory.make()
-        defer { directory.files.remove() }
+        defer { directory.remove() }
         expectFailure(.usage, "has no passphrase") { try MasterKeyRotation.rewrap(directory, from: .init()) { .file } }
     }
 }

@@ -3,6 +3,7 @@ import FoundationEssentials
 import GRDB
 import Glibc
 import KMSStore
+import KMSSupport
 
 /// A file or folder, as a test reads and changes it.
 struct TestFile: Sendable {
@@ -47,6 +48,18 @@ struct TestFile: Sendable {
 
 extension DataDirectory {
     var files: TestFile { TestFile(path) }
+
+    /// With the folders of its key, its backups and its earlier data.
+    func remove() {
+        let parent = TestFile(Path.parent(of: path))
+        for name in parent.names where parent[name].path.hasPrefix(path) { parent[name].remove() }
+    }
+
+    /// The files in its own folders, without links, that have a master key in the clear.
+    func filesWithKey(_ text: Data) throws -> [String] {
+        try [path, KeyFolder(of: self).path, backups.path].map(TestFile.init).flatMap { folder in folder.names.map { folder[$0] } }
+            .filter { try Path.link(at: $0.path) == nil && $0.holds(text.prefix(64)) }.map(\.path)
+    }
 
     /// Lets another command lock the directory. A lock lasts as long as its process, which is that of all tests.
     func unlock() { files["kmsd.lock"].remove() }

@@ -17,6 +17,11 @@ extension TestKMS {
         try #require(await key(#"{"name":"\#(name)","obj_type":"EC","elliptic_curve":"NistP256"}"#, app).kid)
     }
 
+    func signs(_ kid: String, as app: TestApp) async throws -> Bool {
+        let body = #"{"key":{"kid":"\#(kid)"},"hash_alg":"SHA256","data":"AA=="}"#
+        return try await ask(.post, "/crypto/v1/sign", body, as: app.authorization).status == 200
+    }
+
     private static let rsaKey = Result {
         try PrivateKey.generateRSA(bits: 2048, exponent: 65_537, in: ProcessContext.get()).der()
             .withBytes { base64($0) }

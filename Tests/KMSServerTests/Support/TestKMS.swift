@@ -34,7 +34,15 @@ struct TestKMS {
     ) async throws {
         raiseFileLimit()
         let directory = try TestDirectory.make()
-        defer { try? FileManager.default.removeItem(atPath: directory.path) }
+        defer { directory.remove() }
+        try await run(on: directory, flush: flush, blocking: blocking, body)
+    }
+
+    /// On a directory that outlives the run.
+    static func run(
+        on directory: DataDirectory, flush: AuditLog.Flush = .soon, blocking: NIOThreadPool = .singleton,
+        _ body: (TestKMS) async throws -> Void
+    ) async throws {
         let store = try DataStore.open(directory, masterKey: MasterKeySource())
         // Neither a login delay nor a search of the audit log may expire while other tests occupy Swift's threads.
         let now = ContinuousClock.now
@@ -43,7 +51,7 @@ struct TestKMS {
             throttleClock: { now })
         core.status.become(.serving)
         try await body(TestKMS(core: core, directory: directory, responder: Routes.router(for: core).buildResponder()))
-        try core.pool.close()
+        try core.close()
     }
 
     /// A router lives as long as its process, and with it about ten open files. All tests need more than the usual 1,024.

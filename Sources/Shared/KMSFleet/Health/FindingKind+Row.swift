@@ -62,6 +62,7 @@ extension FindingKind {
         case .runFailedRecently: .runFailed
         case .shortOutage: .renewalBlocked
         case .backupPending: .backupMissing
+        case .masterKeyUntested: .masterKeyOverdue
         default: nil
         }
     }

@@ -94,6 +94,8 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     case backupPending = "backup-pending"
     case backupMissing = "backup-missing"
     case masterKeyUntested = "master-key-untested"
+    case masterKeyOverdue = "master-key-overdue"
+    case backupOnDataDisk = "backup-on-data-disk"
     case backupFailed = "backup-failed"
 
     // A fleet's sites and machines, as their reports show them.
@@ -198,8 +200,8 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
         case .standbyResponds: Row(.renewal, .failure, doctor: .fails(.nginx))
         case .backupPending: Row(.backup, .warning)
         case .backupMissing: Row(.backup, .failure, doctor: .warns(.backup))
-        case .masterKeyUntested: Row(.backup, .warning, doctor: .warns(.backup))
-        case .backupFailed: Row(.backup, .failure, doctor: .warns(.backup))
+        case .masterKeyUntested, .backupOnDataDisk: Row(.backup, .warning, doctor: .warns(.backup))
+        case .backupFailed, .masterKeyOverdue: Row(.backup, .failure, doctor: .warns(.backup))
 
         // A fleet's sites and machines, as their reports show them.
         case .siteExpired: Row(.renewal, .failure, harm: .certain)

@@ -5,7 +5,7 @@ import KMSModel
 package enum KMSRules {
     package typealias Key = (name: String, createdAt: Int64)
 
-    /// A nightly backup has a new key within this time.
+    /// A nightly snapshot has a new key within this time, and an operator has tested a new master key.
     private static var graceSeconds: Int64 { 36 * 3_600 }
 
     package static func findings(_ state: LastBackup, keys: [Key], at now: Int64) -> [Finding] {
@@ -25,7 +25,7 @@ package enum KMSRules {
             Finding(
                 .kmsdStartFails, "kmsd would not start again, because its data directory has lost \(file)",
                 remedy: file == "master.key"
-                    ? "On kmsd's machine, put your copy back: `install -o kmsd -m 0600 COPY /var/lib/kmsd/data/master.key`."
+                    ? "On kmsd's machine, put your copy back: `install -o kmsd -m 0600 COPY $(readlink -m /var/lib/kmsd/data/master.key)`."
                     : "Restore the last backup, as backup.md says.")
         }
         if state.hasInvalidSettings == true {
@@ -48,14 +48,23 @@ package enum KMSRules {
 
     private static func provenBackup(_ state: LastBackup, keys: [Key], at now: Int64) -> [Finding] {
         let found = backup(state, keys: keys, at: now)
-        guard state.hasUntestedMasterKey == true else { return found }
-        let untested = Finding(.masterKeyUntested, LastBackup.untestedMasterKey, remedy: state.testInstruction)
-        return [untested] + found.filter { $0.level != .ok }
+        let problems = found.filter { $0.level != .ok }
+        if state.hasUntestedMasterKey == true {
+            let isOverdue = state.untestedSince.map { $0.seconds < now - graceSeconds } ?? false
+            let kind: FindingKind = isOverdue ? .masterKeyOverdue : .masterKeyUntested
+            return [Finding(kind, LastBackup.untestedMasterKey, remedy: state.testInstruction)] + problems
+        }
+        guard state.isOnDataDisk == true else { return found }
+        let remedy = """
+            Copy /var/lib/kmsd-backup to another disk or machine regularly, and test that copy: \
+            `kmsd test-backup --master-key-file KEY-COPY FOLDER`.
+            """
+        return [Finding(.backupOnDataDisk, "no backup is known that would survive kmsd's disk", remedy: remedy)] + problems
     }
 
     private static func backup(_ state: LastBackup, keys: [Key], at now: Int64) -> [Finding] {
         guard state.failed != true else {
-            let remedy = "Run \(state.instruction). The unit's journal has the cause."
+            let remedy = "Run \(state.instruction). \(state.isSnapshot ? "The unit's" : "kmsd's") journal has the cause."
             return [Finding(.backupFailed, "the last backup has failed", remedy: remedy)]
         }
         var missing = keys
@@ -68,7 +77,9 @@ package enum KMSRules {
             Finding(
                 key.createdAt < now - graceSeconds ? .backupMissing : .backupPending, of: key.name,
                 "the key has not been backed up, nor has any newer key",
-                remedy: "Run \(state.instruction), and keep the unit's timer enabled.")
+                remedy: state.isSnapshot
+                    ? "Run \(state.instruction), and keep the unit's timer enabled."
+                    : "kmsd backs up within five minutes. To do that now, run \(state.instruction).")
         }
     }
 }

@@ -46,11 +46,6 @@ package final class KeyFileDeletion: SiteChange {
     private var caveats: [String] = []
     /// The keys that are still those of the files, and that no renewer will replace.
     private var unreplacedKeys: [String] = []
-    private var hasUntestedBackup: Bool = false
-
-    package var question: String {
-        hasUntestedBackup ? "These keys may have no backup that you can restore. Continue?" : "Continue?"
-    }
 
     /// - Parameter session: opens the session of a slot.
     package init(
@@ -107,12 +102,8 @@ package final class KeyFileDeletion: SiteChange {
                         "\(FileUsers.clause(found)) it.", remedy: "If that is no use, add --allow-used.",
                         isOverridden: overrides.used)
                 }
-                // Both times are whole seconds, so a key of the same second may be missing.
-                if let backup = slot.backup, let start = backup.startedAt, key.createdAt ?? start >= start {
-                    item.add(
-                        "The key \"\(site.key)\" is newer than the KMS's last backup, of \(start.rfc3339).",
-                        remedy: "Run \(backup.instruction), or add --allow-no-backup.",
-                        isOverridden: overrides.noBackup)
+                if let (reason, remedy) = Self.missingBackup(of: key, named: site.key, slot.backup) {
+                    item.add(reason, remedy: remedy, isOverridden: overrides.noBackup)
                 }
                 items.append(item)
             }
@@ -120,16 +111,22 @@ package final class KeyFileDeletion: SiteChange {
     }
 
     private func connect(_ session: SharedSession) throws -> (session: SharedSession, backup: LastBackup?) {
-        let backup = try session.get().lastBackup()
-        let caveat = "kmsctl knows of no backup of the KMS. Without one, the KMS has the only copy of these keys."
-        if backup?.startedAt == nil, !caveats.contains(caveat) { caveats.append(caveat) }
-        if let backup, backup.hasUntestedMasterKey == true, !hasUntestedBackup {
-            hasUntestedBackup = true
-            caveats.append(
-                "Warning: \(LastBackup.untestedMasterKey). Without that key, no backup restores these keys. \(backup.testInstruction)"
-            )
+        (session, try session.get().lastBackup())
+    }
+
+    /// Why no tested backup is known to have a key.
+    private static func missingBackup(of key: Sobject, named name: String, _ backup: LastBackup?) -> (reason: String, remedy: String)? {
+        guard let backup else {
+            return ("kmsctl cannot see whether the KMS has a backup.", "If it has one with this key, add --allow-no-backup.")
         }
-        return (session, backup)
+        guard backup.hasUntestedMasterKey != true else {
+            return ("It may be the only copy, because \(LastBackup.untestedMasterKey).", backup.testInstruction)
+        }
+        let remedy = "Run \(backup.instruction), or add --allow-no-backup."
+        guard let start = backup.startedAt else { return ("The KMS has no backup.", remedy) }
+        // Both times are whole seconds, so a key of the same second may be missing.
+        guard key.createdAt ?? start >= start else { return nil }
+        return ("The key \"\(name)\" is newer than the KMS's last backup, of \(start.rfc3339).", remedy)
     }
 
     /// The file must not be the last working copy.

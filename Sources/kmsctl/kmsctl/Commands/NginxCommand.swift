@@ -26,7 +26,7 @@ struct NginxCommand: ParsableCommand {
         var allowUsed: Bool = false
         @Flag(help: "Also delete a file that has changed since the adoption. Its key may not be in the KMS.")
         var allowChanged: Bool = false
-        @Flag(help: "Also delete a file whose key is newer than kmsd's last backup.")
+        @Flag(help: "Also delete a file whose key is in no tested backup that kmsctl knows of.")
         var allowNoBackup: Bool = false
 
         func run() throws {

@@ -55,6 +55,8 @@ package struct Verification {
                             + "then verify it")
                 }
                 if let notice = found.fallbackNotice { tell(notice) }
+                try FormatMark(of: found, directory)?.refuseOlder(db, found)
+                try? StoreKeys.open(engine, in: db).rows.addFunctions(to: db)
                 var result = try run(db, engine, progress: progress, tell: tell)
                 guard let chain = try? StoreKeys.open(engine, in: db).chain, let head = try? AuditStore.head(in: db)
                 else {
@@ -93,7 +95,7 @@ package struct Verification {
         result.findings += findings.count
     }
 
-    /// Verifies an open database.
+    /// Verifies an open database, whose connection has the functions of `RowMACs`.
     package static func run(
         _ db: Database, _ engine: CryptoEngine, progress: @escaping (String) -> Void = { _ in },
         tell: @escaping (String) -> Void
@@ -109,6 +111,7 @@ package struct Verification {
             result.objects = try ObjectCheck(engine: engine, findings: findings).run(in: db)
             for place in SealedPlace.all where !place.hasOwnCheck { try place.check(with: engine, findings, in: db) }
             if let keys = keys(engine, db, findings) {
+                if try StoreKeys.check(engine, in: db) == .whole { try keys.rows.verify(in: db, tell: findings.add) }
                 let before = findings.count
                 result.auditRecords = try AuditCheck(chain: keys.chain, findings: findings).run(in: db)
                 if findings.count == before, try db.tableExists("usage_total") {

@@ -18,8 +18,8 @@ final class Fleet: Sendable {
     private let ledger: Locked<ReportLedger>
     private let outages: [FleetClock.Outage]
 
-    init(databaseAt path: String) throws {
-        database = try KMSDatabase.openForReading(path)
+    init(databaseAt path: String, rows: RowMACs) throws {
+        database = try KMSDatabase.openForReading(path, rows: rows)
         let (saved, ledger) = try database.read { db in try SavedReports.load(at: Timestamp.now.seconds, in: db) }
         self.saved = Locked(saved)
         self.ledger = Locked(ledger)

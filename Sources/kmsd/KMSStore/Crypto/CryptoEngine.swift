@@ -18,6 +18,7 @@ package final class CryptoEngine: Sendable {
 
     package enum Sealed: Sendable {
         case masterKeyCheck
+        case retiredMasterKey
         /// The keys of the audit log's chain and of transient keys.
         case auditKey
         case transientKey
@@ -37,6 +38,7 @@ package final class CryptoEngine: Sendable {
         fileprivate var name: String {
             switch self {
             case .masterKeyCheck: "check"
+            case .retiredMasterKey: "retired-master-key"
             case .auditKey: "audit-key"
             case .transientKey: "transient-key"
             case .object(let kid, let type): "object/\(type.rawValue)/\(kid)"

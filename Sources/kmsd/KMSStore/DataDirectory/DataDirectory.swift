@@ -2,7 +2,7 @@ internal import FoundationEssentials
 internal import Glibc
 package import KMSSupport
 
-/// The directory that holds everything of a kmsd: database, master key, the CA certificate for clients.
+/// The directory that holds a kmsd's database, the CA certificate for clients, and a link to the master key.
 package struct DataDirectory: Sendable {
     package let path: String
 
@@ -42,6 +42,20 @@ package struct DataDirectory: Sendable {
             unlink(file)
             throw error
         }
+    }
+
+    /// Before a restore, the directory may be missing.
+    var owner: FileOwner? { FileOwner(of: path) ?? FileOwner(of: Path.parent(of: path)) }
+
+    /// Writes a secret file that is whole or absent, also after a power cut, for the owner of the directory.
+    package func writeAtomically(_ content: Secret, to file: String, overwrites: Bool) throws(StartError) {
+        guard var new = AtomicFile(file, temporarySuffix: ".unfinished-", mode: 0o600) else {
+            throw StartError(cannot: "write \(file)", errno, otherwise: .cannotCreate)
+        }
+        let descriptor = new.descriptor
+        guard owner?.take(descriptor) ?? true, content.withBytes({ writeAll($0, to: descriptor) }), new.commit(overwrites: overwrites)
+        else { throw StartError(cannot: "write \(file)", errno, otherwise: .cannotCreate) }
+        try FileCheck.sync(Path.parent(of: file))
     }
 
     /// Creates the files of the audit journal, so that a start notices if they are removed.
@@ -88,7 +102,10 @@ package struct DataDirectory: Sendable {
     }
 
     /// Takes the directory for this process; the lock goes with the process, however that ends.
-    package func lock() throws(StartError) {
+    ///
+    /// - Returns: the descriptor that holds the lock.
+    @discardableResult
+    package func lock() throws(StartError) -> Int32 {
         let descriptor = FileOwner.open(lockFile, O_RDWR)
         guard descriptor >= 0 else { throw FileCheck.failure("open", lockFile, errno) }
         guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
@@ -97,5 +114,6 @@ package struct DataDirectory: Sendable {
             guard reason == EWOULDBLOCK else { throw StartError(cannot: "lock \(lockFile)", reason) }
             throw StartError("another kmsd is already running on \(path); stop it first", .unavailable)
         }
+        return descriptor
     }
 }

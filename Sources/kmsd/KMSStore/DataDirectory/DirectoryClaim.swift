@@ -97,7 +97,7 @@ package struct DirectoryClaim {
         ["", "-wal", "-shm", "-journal"].map { directory.databaseFile + $0 } + [directory.authorityFile]
             + AuditJournal.paths(in: directory.path) + [
                 RetentionFile(in: directory).path, BackupStatus.path(in: directory), BackupKey.path(in: directory),
-            ]
+            ] + [directory.masterKeyFile, directory.masterKeyFile + ".link"].filter { Path.link(at: $0) != nil }
     }
 
     /// Removes what an interrupted restore wrote.

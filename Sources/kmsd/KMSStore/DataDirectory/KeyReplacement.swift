@@ -10,7 +10,7 @@ package import KMSSupport
 /// take the key file as the operator named it, and work on the target of a symbolic link.
 package struct KeyReplacement: Codable, Sendable {
     /// The date and random digits. They end the names of the files of this attempt.
-    private let tag: String
+    package let tag: String
     private let oldKeyID: String
     /// A copy of the database has this record too, but cannot tell whether the original uses the new key.
     private let database: FileIdentity?

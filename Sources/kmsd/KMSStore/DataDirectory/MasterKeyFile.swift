@@ -1,7 +1,7 @@
 internal import FoundationEssentials
 internal import Glibc
 package import KMSSupport
-internal import OpenSSLCrypto
+package import OpenSSLCrypto
 
 /// Content of a file with a master key: the key itself, or the key under a passphrase.
 package enum MasterKeyFile {
@@ -11,8 +11,13 @@ package enum MasterKeyFile {
     /// nil when there is no such file.
     ///
     /// - Throws: `StartError` when it cannot be read, others can read it, or it holds no key.
-    static func read(_ file: String) throws -> MasterKeyFile? {
+    package static func read(_ file: String) throws -> MasterKeyFile? {
         guard let content = try content(file) else { return nil }
+        guard !content.withBytes({ $0.starts(with: RetiredKeys.prefix.utf8) }) else {
+            throw StartError(
+                "\(file) is an old master key, encrypted under a later one; specify the latest master key, and "
+                    + "kmsd restore finds this file beside it", .data)
+        }
         guard let key = try parse(content) else {
             throw StartError(
                 "\(file) is not a master key, or is damaged: expected 64 hexadecimal digits, or a line beginning "
@@ -59,7 +64,7 @@ package enum MasterKeyFile {
         }
     }
 
-    func unlock(_ file: String, _ source: MasterKeySource, _ context: LibraryContext) throws -> FoundMasterKey {
+    package func unlock(_ file: String, _ source: MasterKeySource, _ context: LibraryContext) throws -> FoundMasterKey {
         switch self {
         case .plain(let key, _): return FoundMasterKey(key: key, place: .file(file, isWrapped: false))
         case .wrapped(let wrapped):

@@ -24,6 +24,16 @@ package struct MasterKeySource: Sendable {
         self.variable = variable
         self.passphrases = passphrases
     }
+
+    /// Nil if the key is in a file.
+    package func keyInVariable() throws(StartError) -> FoundMasterKey? {
+        guard file == nil, let variable else { return nil }
+        guard let key = variable.withBytes({ MasterKey(text: $0) }) else {
+            throw StartError(
+                "\(variableName) is not a master key: expected 64 hexadecimal digits, as printed by openssl rand -hex 32")
+        }
+        return FoundMasterKey(key: key, place: .variable(variableName))
+    }
 }
 
 /// A master key and where it was found.
@@ -32,6 +42,8 @@ package struct FoundMasterKey: Sendable {
     package var place: Place
     /// Set if the key is not in the file that was named, but beside it.
     package var fallback: Fallback?
+
+    package init(key: MasterKey, place: Place) { (self.key, self.place) = (key, place) }
 
     package enum Fallback: Sendable {
         /// An interrupted rotation has not moved the key to `file` yet.
@@ -77,14 +89,8 @@ extension DataDirectory {
     package func masterKey(from source: MasterKeySource, in db: Database) throws -> FoundMasterKey {
         let id = try DataStore.masterKeyID(in: db)
         let context = try ProcessContext.get()
-        if source.file == nil, let variable = source.variable {
-            guard let key = variable.withBytes({ MasterKey(text: $0) }) else {
-                throw StartError(
-                    "\(source.variableName) is not a master key: expected 64 hexadecimal digits, "
-                        + "as printed by openssl rand -hex 32")
-            }
-            let found = FoundMasterKey(key: key, place: .variable(source.variableName))
-            guard try id == nil || key.id(in: context) == id else { throw wrongMasterKey(found.place) }
+        if let found = try source.keyInVariable() {
+            guard try id == nil || found.key.id(in: context) == id else { throw wrongMasterKey(found.place) }
             return found
         }
         var isForeign = false
@@ -108,17 +114,17 @@ extension DataDirectory {
         }
         guard isForeign else {
             throw StartError(
-                "\(Redaction.path(file)) does not exist; restore the master key of this data directory, "
+                "\(Redaction.path(Path.target(of: file))) does not exist; restore the master key of this data directory, "
                     + "or specify it with --master-key-file or KMSD_MASTER_KEY; without it nothing can be read",
                 .noInput)
         }
         throw wrongMasterKey(.file(file, isWrapped: false))
     }
 
-    func wrongMasterKey(_ place: FoundMasterKey.Place) -> StartError {
+    package func wrongMasterKey(_ place: FoundMasterKey.Place) -> StartError {
         var remedy =
-            "restore the correct key, or specify it with --master-key-file; data from before a rotation needs a "
-            + "master.key.old-* file, and newer data needs the new key"
+            "restore the correct key, or specify it with --master-key-file; a backup from before a rotation also "
+            + "needs the master.key.old-* files, beside the key or the backup"
         if case .variable(let name) = place {
             let isFileThere = access(masterKeyFile, F_OK) == 0
             remedy = "set the correct key" + (isFileThere ? ", or unset \(name), so that \(masterKeyFile) is used" : "")

@@ -1,35 +1,97 @@
 package import GRDB
+internal import KMSModel
 
 /// A data directory, opened to work with: the database and the keys in it.
 package struct DataStore: Sendable {
+    package enum Role: Sendable {
+        case primary
+        /// Its data is older than the primary's, so its upgrade says nothing about revocations.
+        case standby
+        /// The caller verifies the data, and replays the revocations.
+        case backup
+    }
+
     package let pool: DatabasePool
     package let masterKey: FoundMasterKey
     package let keys: StoreKeys
+    package let revocationFile: RevocationFile
 
-    /// Opens a data directory, whose modes and lock the caller has seen to, and ends what an interrupted rotation of the
-    /// master key left.
+    /// Opens a data directory, whose modes and lock the caller has seen to. It ends what an interrupted command left, and
+    /// repeats the revocations that an older copy of the directory lacks.
     ///
-    /// - Parameter tell: as in `KMSDatabase.open`, and with what is left of an interrupted rotation.
-    /// - Throws: `StartError` for a missing or wrong master key and a database that does not open.
+    /// - Parameter tell: as in `KMSDatabase.open`, and with whatever else it has done or could not do.
+    /// - Throws: `StartError` for a missing or wrong master key and a database that does not open, or was edited.
     package static func open(
-        _ directory: DataDirectory, masterKey source: MasterKeySource, tell: (String) -> Void = { _ in }
+        _ directory: DataDirectory, masterKey source: MasterKeySource, as role: Role = .primary,
+        tell: (String) -> Void = { _ in }
     ) throws -> DataStore {
         // Nothing is written before it is known that the master key is the right one.
-        let found = try masterKey(of: directory, from: source)
-        let pool = try KMSDatabase.open(directory.databaseFile, tell: tell)
+        var found = try masterKey(of: directory, from: source)
+        let rows = try KMSDatabase.openForReading(directory.databaseFile).read { db in
+            try FormatMark(of: found, directory)?.refuseOlder(db, found)
+            return try StoreKeys.rowMACs(found.key, in: db)
+        }
+        let pool = try KMSDatabase.open(directory.databaseFile, rows: rows, tell: tell)
         let keys = try pool.write { db in
-            _ = try StoreKeys.upgrade(found.key, in: db)
+            let isUpgrade = try StoreKeys.upgrade(found.key, in: db)
             let keys = try StoreKeys.open(try engine(directory, found, in: db), in: db)
             guard let head = try AuditStore.head(in: db), keys.chain.isAuthentic(head) else {
                 throw StartError(
                     "the audit log in \(directory.databaseFile) was modified outside kmsd; run kmsd verify, and "
                         + "restore a backup", .data)
             }
+            if !isUpgrade, role != .backup { try rows.refuseEdits(in: db) }
+            try keys.authenticateWrites(in: db)
+            guard role != .backup else { return keys }
+            try replay(RevocationFile(of: directory, keys.revocations), keys, in: db, tell)
+            if isUpgrade, role == .primary { try keys.revocations.recordUpgrade(in: db) }
             return keys
         }
         try BackupKey(found.key).save(in: directory)
-        let replacement = try pool.read { db in try KeyReplacement.latest(in: db) }
-        return DataStore(pool: pool, masterKey: try directory.settle(found, after: replacement, tell: tell), keys: keys)
+        let (replacement, isTested) = try pool.read { db in
+            (try KeyReplacement.latest(in: db), try TestedMasterKey(in: directory).isCurrent(in: db))
+        }
+        found = try directory.settle(found, after: replacement, tell: tell)
+        RetiredKeys(of: directory).encryptLeftovers(under: found.key, tell: tell)
+        if isTested { KeyFolder(of: directory).takeKeyOfDataDirectory(tell: tell) }
+        FormatMark(of: found, directory)?.set()
+        let store = DataStore(
+            pool: pool, masterKey: found, keys: keys, revocationFile: RevocationFile(of: directory, keys.revocations))
+        if role != .backup { store.copyRevocations(tell: tell) }
+        return store
+    }
+
+    private static func replay(_ file: RevocationFile, _ keys: StoreKeys, in db: Database, _ tell: (String) -> Void) throws {
+        let lines: [String]
+        do {
+            lines = try file.lines()
+        } catch {
+            // A failing backup disk must not stop the KMS.
+            return tell("\(error)")
+        }
+        for change in try Replay(with: keys, in: db).run(lines.compactMap(keys.revocations.entry)) {
+            tell("this data was older than a revocation, which was repeated: \(change)")
+        }
+    }
+
+    /// A command's change, with its revocations.
+    package func change<Value>(tell: (String) -> Void, _ body: (Database) throws -> Value) throws -> Value {
+        let value = try pool.write { db in
+            let value = try body(db)
+            try keys.revocations.record(in: db)
+            return value
+        }
+        copyRevocations(tell: tell)
+        return value
+    }
+
+    /// After a failure, the database has the only record until the next attempt.
+    private func copyRevocations(tell: (String) -> Void) {
+        do {
+            try revocationFile.update(from: pool)
+        } catch {
+            tell("the revocations were not copied to the backups: \(error)")
+        }
     }
 
     /// Finds the master key, and proves that it is the database's. Nothing is written.

@@ -22,11 +22,11 @@ package enum KMSDatabase {
     /// Opens the database to work with it, and brings it up to date.
     ///
     /// - Parameter tell: called with what it is about to do when that takes more than a moment.
-    package static func open(_ path: String, migrates: Bool = true, tell: (String) -> Void = { _ in }) throws
-        -> DatabasePool
-    {
+    package static func open(
+        _ path: String, migrates: Bool = true, rows: RowMACs? = nil, tell: (String) -> Void = { _ in }
+    ) throws -> DatabasePool {
         try describingFailure(path, "restore it from a backup") {
-            let pool = try DatabasePool(path: path, configuration: configuration())
+            let pool = try DatabasePool(path: path, configuration: configuration(rows))
             // GRDB lowers this to NORMAL when it switches WAL on, so it is set on the one writing connection afterwards.
             try pool.writeWithoutTransaction { db in try db.execute(sql: "PRAGMA synchronous = FULL") }
             let work = try pool.read { db in
@@ -44,9 +44,9 @@ package enum KMSDatabase {
     ///
     /// - Parameter remedy: what to do when it is damaged.
     package static func openForReading(
-        _ path: String, remedy: String = "restore it from a backup"
+        _ path: String, remedy: String = "restore it from a backup", rows: RowMACs? = nil
     ) throws -> DatabaseQueue {
-        try queue(path, isReadOnly: true, remedy)
+        try queue(path, isReadOnly: true, remedy, rows)
     }
 
     /// Opens it to read, and leaves the directory as it was once the caller closes the connection.
@@ -58,9 +58,11 @@ package enum KMSDatabase {
         return try queue(path, isReadOnly: hasLog || !Path.isTaken(path), "restore it from a backup")
     }
 
-    private static func queue(_ path: String, isReadOnly: Bool, _ remedy: String) throws -> DatabaseQueue {
+    private static func queue(
+        _ path: String, isReadOnly: Bool, _ remedy: String, _ rows: RowMACs? = nil
+    ) throws -> DatabaseQueue {
         try describingFailure(path, remedy) {
-            var configuration = configuration()
+            var configuration = configuration(rows)
             configuration.readonly = isReadOnly
             let queue = try DatabaseQueue(path: path, configuration: configuration)
             try queue.read { db in try refuseNewer(db, path) }
@@ -69,16 +71,17 @@ package enum KMSDatabase {
     }
 
     /// Further connections that read, beside those of `open`. Whoever uses these waits for nobody else.
-    package static func readers(_ path: String, most: Int) throws -> DatabasePool {
+    package static func readers(_ path: String, most: Int, rows: RowMACs? = nil) throws -> DatabasePool {
         try describingFailure(path, "restore it from a backup") {
-            var configuration = configuration()
+            var configuration = configuration(rows)
             configuration.readonly = true
             configuration.maximumReaderCount = most
             return try DatabasePool(path: path, configuration: configuration)
         }
     }
 
-    private static func configuration() -> Configuration {
+    /// - Parameter rows: without it, a connection cannot load a key, an app or a user.
+    private static func configuration(_ rows: RowMACs?) -> Configuration {
         var configuration = Configuration()
         configuration.foreignKeysEnabled = true
         configuration.busyMode = .timeout(Double(patience))
@@ -86,6 +89,7 @@ package enum KMSDatabase {
         configuration.label = "kmsd"
         configuration.prepareDatabase { db in
             db.add(function: ContainedText.function)
+            try rows?.addFunctions(to: db)
             // Deleted rows held sealed key material: overwrite them.
             try db.execute(sql: "PRAGMA secure_delete = ON")
             // A long reading, a backup for example, lets the write-ahead log grow. Afterwards it shrinks to this again.

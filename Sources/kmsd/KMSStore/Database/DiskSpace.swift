@@ -16,6 +16,12 @@ package struct DiskSpace {
         isReadOnly = status.f_flag & UInt(ST_RDONLY) != 0
     }
 
+    /// Whether two paths are on one disk. Its subvolumes and overlays have different device numbers, but the same free space.
+    package static func isShared(_ path: String, _ other: String) -> Bool {
+        guard let one = DiskSpace(of: path), let two = DiskSpace(of: other) else { return false }
+        return FileCheck.device(path) == FileCheck.device(other) || abs(one.free - two.free) < 1 << 18
+    }
+
     /// Some file systems of networks claim to have no end.
     private static func bytes(_ blocks: UInt, _ size: UInt) -> Int {
         let (product, isTooMuch) = blocks.multipliedReportingOverflow(by: size)

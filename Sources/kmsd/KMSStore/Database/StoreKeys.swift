@@ -8,9 +8,12 @@ package struct StoreKeys: Sendable {
     package let engine: CryptoEngine
     package let chain: AuditChain
     package let transientKeys: TransientKeys
+    package let rows: RowMACs
+    package let revocations: Revocations
 
     /// What the sealed check says. Without the master key, a database cannot be given the text of an earlier version.
-    private static var text: Secret { Secret("kmsd 3") }
+    private static var text: Secret { Secret("kmsd 4") }
+    private static var textWithoutRowMACs: Secret { Secret("kmsd 3") }
     private static var textWithoutBackupKey: Secret { Secret("kmsd 2") }
     private static var textWithoutHead: Secret { Secret("kmsd") }
 
@@ -18,14 +21,33 @@ package struct StoreKeys: Sendable {
         self.engine = engine
         chain = try AuditChain(key: auditKey, in: engine.context)
         transientKeys = try TransientKeys(key: transientKey, in: engine.context)
+        rows = try RowMACs(key: auditKey, in: engine.context)
+        revocations = try Revocations(key: auditKey, in: engine.context)
     }
 
-    /// Writes the keys of a new data directory.
+    /// Writes the keys of a new data directory, whose connection then authenticates what it writes.
     package static func make(_ masterKey: MasterKey, in db: Database) throws -> StoreKeys {
         let context = try ProcessContext.get()
-        return try write(
+        let keys = try write(
             masterKey, auditKey: Secret(Random.bytes(32, in: context)),
             transientKey: Secret(Random.bytes(32, in: context)), in: db)
+        try keys.rows.addFunctions(to: db)
+        try keys.rows.adoptRows(in: db)
+        try keys.authenticateWrites(in: db)
+        return keys
+    }
+
+    /// Makes a connection that has the functions of `RowMACs` keep the MACs, and note revocations.
+    package func authenticateWrites(in db: Database) throws {
+        try rows.addTriggers(to: db)
+        try Revocations.addTriggers(to: db)
+    }
+
+    /// The MACs' keys, also for a database that `upgrade` has not seen yet.
+    static func rowMACs(_ masterKey: MasterKey, in db: Database) throws -> RowMACs {
+        let engine = try CryptoEngine(masterKey: masterKey, in: try ProcessContext.get())
+        guard try check(engine, in: db) == .withoutHead else { return try open(engine, in: db).rows }
+        return try RowMACs(key: masterKey.auditKey(in: engine.context), in: engine.context)
     }
 
     /// Gives a database that an older kmsd wrote what it lacks. The keys stay those that it has used.
@@ -36,12 +58,13 @@ package struct StoreKeys: Sendable {
         let engine = try CryptoEngine(masterKey: masterKey, in: context)
         switch try check(engine, in: db) {
         case .whole, .foreign: return false
-        case .withoutBackupKey: try writeCheck(masterKey, engine, in: db)
+        case .withoutRowMACs, .withoutBackupKey: try writeCheck(masterKey, engine, in: db)
         case .withoutHead:
             _ = try write(
                 masterKey, auditKey: try masterKey.auditKey(in: context),
                 transientKey: try masterKey.transientKey(in: context), in: db)
         }
+        try open(engine, in: db).rows.adoptRows(in: db)
         return true
     }
 
@@ -66,6 +89,8 @@ package struct StoreKeys: Sendable {
 
     package enum Check: Sendable {
         case whole
+        /// Written by a kmsd that did not authenticate its rows.
+        case withoutRowMACs
         /// Written by a kmsd that did not authenticate its backups.
         case withoutBackupKey
         /// Written by a kmsd whose audit log had no head.
@@ -79,6 +104,7 @@ package struct StoreKeys: Sendable {
             let text = try? engine.open(box, as: .masterKeyCheck)
         else { return .foreign }
         if text.equals(self.text) { return .whole }
+        if text.equals(textWithoutRowMACs) { return .withoutRowMACs }
         if text.equals(textWithoutBackupKey) { return .withoutBackupKey }
         return text.equals(textWithoutHead) ? .withoutHead : .foreign
     }

@@ -32,6 +32,7 @@ package enum Migrations {
         migrator.registerMigration("19: management records", migrate: Migrations.managementRecords)
         // An older kmsd would take the new sealed check for that of another master key.
         migrator.registerMigration("20: authenticated backups") { _ in }
+        migrator.registerMigration("21: authenticated rows and revocations", migrate: Migrations.rowMACs)
         return migrator
     }
 

@@ -77,6 +77,7 @@ package enum AppStore {
     }
 
     private static func grants(of id: String, in db: Database) throws -> [String: Set<AppPermission>?] {
+        try RowMACs.check(id, .app, .appGroup, in: db)
         var groups: [String: Set<AppPermission>?] = [:]
         let statement = try db.cachedStatement(sql: "SELECT * FROM app_group WHERE app_id = ?")
         for grant in try Row.fetchAll(statement, arguments: [id]) {

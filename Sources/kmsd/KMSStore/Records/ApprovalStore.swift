@@ -135,7 +135,8 @@ package enum ApprovalStore {
     }
 
     package static func find(id: String, account: String, in db: Database) throws -> ApprovalRecord? {
-        try String.fetchOne(
+        try RowMACs.check(id, .approval, in: db)
+        return try String.fetchOne(
             db, sql: "SELECT attributes FROM approval_request WHERE request_id = ? AND acct_id = ? AND expiry > ?",
             arguments: [id, account, Timestamp.now.seconds]
         ).map(record)

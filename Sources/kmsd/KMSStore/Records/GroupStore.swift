@@ -42,6 +42,7 @@ package enum GroupStore {
     }
 
     package static func find(id: String, account: String, in db: Database) throws -> Group? {
+        try RowMACs.check(id, .group, in: db)
         let statement = try db.cachedStatement(sql: "SELECT * FROM \"group\" WHERE group_id = ? AND acct_id = ?")
         return try Row.fetchOne(statement, arguments: [id, account]).map { try group($0) }
     }

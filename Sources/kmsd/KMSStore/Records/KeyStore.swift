@@ -76,14 +76,14 @@ package enum KeyStore {
         try Row.fetchOne(
             db, sql: "SELECT *, \(UsageStore.lastUseOfObject) AS last_use FROM sobject WHERE kid = ? AND acct_id = ?",
             arguments: [kid, account]
-        ).map(record)
+        ).map { try authentic($0, in: db) }
     }
 
     package static func find(name: String, account: String, in db: Database) throws -> KeyRecord? {
         try Row.fetchOne(
             db, sql: "SELECT *, \(UsageStore.lastUseOfObject) AS last_use FROM sobject WHERE name = ? AND acct_id = ?",
             arguments: [name, account]
-        ).map(record)
+        ).map { try authentic($0, in: db) }
     }
 
     /// The earliest expiry or deactivation date of the certificates in use, in Unix time.
@@ -127,6 +127,11 @@ package enum KeyStore {
         var object = try StoredJSON.value(Sobject.self, attributes).settled
         object.lastusedAt = (row["last_use"] as Int64?).map(Timestamp.init(seconds:)) ?? .never
         return KeyRecord(kid: row["kid"], object: object, sealedValue: sealed.map(Array.init))
+    }
+
+    private static func authentic(_ row: Row, in db: Database) throws -> KeyRecord {
+        try RowMACs.check(row["kid"], .object, in: db)
+        return try record(row)
     }
 
     private static func end(of object: Sobject) throws -> Int64? {

@@ -32,7 +32,8 @@ package enum PluginStore {
     }
 
     package static func find(id: String, account: String, in db: Database) throws -> Plugin? {
-        try String.fetchOne(
+        try RowMACs.check(id, .plugin, in: db)
+        return try String.fetchOne(
             db, sql: "SELECT attributes FROM plugin WHERE plugin_id = ? AND acct_id = ?", arguments: [id, account]
         ).map(plugin)
     }

@@ -146,6 +146,8 @@ package enum UserStore {
         var user = UserRecord(
             id: row["user_id"], acctID: row["acct_id"], email: row["email"], passwordHash: row["password_hash"],
             createdAt: Timestamp(seconds: row["created_at"]))
+        try RowMACs.check(user.id, .user, .member, .memberGroup, .totp, in: db)
+        try RowMACs.check(user.acctID, .account, in: db)
         user.isPasswordSetByAdministrator = row["password_set_by_administrator"] ?? true
         user.firstName = row["first_name"]
         user.lastName = row["last_name"]

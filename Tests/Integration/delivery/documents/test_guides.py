@@ -69,7 +69,7 @@ def back_up(center):
 
 
 def restore(center):
-    center.follow(center.kms, "backup.md", "kmsd restore")
+    center.kms.shell(code_block("backup.md", "kmsd restore").replace(" /backup", " /backup/kmsd-monday"))
     center.follow(center.kms, "backup.md", "Restore: kmsctl login")
 
 
@@ -129,7 +129,7 @@ def delete_key_files(center, web):
     """A backup counts only for the keys of earlier seconds."""
     second = int(time.time())
     wait_until(lambda: int(time.time()) > second, "the next second")
-    center.follow(center.kms, SITES, "start kmsd-backup")
+    center.kms.prove_backup()
     output = center.follow(web, SITES, "delete-key-files")
     assert "privkey.pem: deleted" in output and "Next, run `kmsctl status`" in output
 
@@ -414,6 +414,8 @@ def test_a_restore_after_that_break_in(center):
     for server in (web, other):
         server.machine.write("/etc/nginx/conf.d/blog.conf", block)
     sync(center)
+    # The machine was lost, and with it the record of the revocation.
+    center.kms.shell("systemctl stop kmsd; rm -rf /var/lib/kmsd/data* /var/lib/kmsd-backup/* /backup/revocations-*")
     restore(center)
     remedy = web.shell(f"{attack}; ! kmsctl nginx sync")
     assert remedy.index("kmsctl server remove") < remedy.index("kmsctl server add")
@@ -491,10 +493,7 @@ def test_a_stolen_backup(center):
     kms.variables = {"KMSCTL_PASSWORD": password}
     center.follow(kms, "backup.md", "rotate-master-key")
     center.follow(kms, SITES, "kmsctl login")
-    assert "kmsd test-backup" in kms.shell("kmsctl status || :")
-    for words in ("mv /var/lib/kmsd/data/master.key.old", "kmsd test-backup"):
-        center.follow(kms, "backup.md", words)
-    assert "kmsd test-backup" not in kms.shell("kmsctl status || :")
+    assert "no backup has been tested" not in kms.shell("kmsctl status || :")
     center.follow(kms, EMERGENCIES, "kmsd-new-key")
     center.follow(kms, EMERGENCIES, "master.key.old")
     assert "master key" in kms.shell(

@@ -56,9 +56,13 @@ def test_a_released_backup_is_restored(old, release, facts, tmp_path):
     backup = tmp_path / "backup"
     backup.write_bytes(gzip.decompress(base64.b64decode((release / "backup.gz.base64").read_bytes())))
     master_key = shutil.copy(old.data / "master.key", tmp_path)
-    run(old.program, "test-backup", "--data", old.data, "--master-key-file", master_key, backup)
-    old.data.rename(tmp_path / "lost")
-    run(old.program, "restore", "--data", old.data, "--master-key-file", master_key, backup)
+    restore = (old.program, "restore", "--replace", "--data", old.data, "--master-key-file", master_key, backup)
+    if "backup.mac" in facts.get("binary_files", {}):
+        run(old.program, "test-backup", "--data", old.data, "--master-key-file", master_key, backup)
+        run(*restore)
+    else:
+        assert "add --unauthenticated" in output_of(run(*restore, check=False))
+        run(*restore, "--unauthenticated")
     old.start()
     try:
         assert_is_whole(old, facts)
@@ -96,7 +100,7 @@ def test_verify_and_backup_change_nothing(binaries, old, facts, tmp_path):
     if "backup.status" in before:
         before["backup.status"] = state()["backup.status"]
     assert state() == before
-    key = ("--master-key-file", old.data / "master.key")
+    key = ("--master-key-file", old.data / "master.key", "--unauthenticated")
     assert summary in output_of(run(binaries.kmsd, "restore", "--data", tmp_path / "new", *key, tmp_path / "backup"))
 
 
@@ -123,13 +127,11 @@ def test_commands_need_no_earlier_start(binaries, old, release, tmp_path):
     tested_above = {"serve", "verify", "backup", "test-backup", "restore"}
     commands = {word for word in offered if word[0] != "-"} - tested_above - {"init", "help"}
     assert "rotate-master-key" in commands
-    if release.name == RELEASES[OLDEST]:
-        # These never migrate, and ask for one start of kmsd.
-        commands -= {"allow-export", "archive-log"}
+    # These never migrate, and ask for one start of kmsd.
+    commands -= {"allow-export", "archive-log"} if release.name == RELEASES[OLDEST] else {"allow-export"}
     environment = clean_environment(KMSD_NEW_PASSPHRASE="a rather long passphrase")
     member = ["--user", "member@example.org"]
     options = {
-        "allow-export": ["--key", "aes"],
         "reset-password": [*member, "--password-file", old.password_file],
         "reset-totp": member,
     }
@@ -145,7 +147,8 @@ def test_commands_need_no_earlier_start(binaries, old, release, tmp_path):
 def test_commands_beside_an_older_server_do_not_migrate(binaries, old, release):
     count = "SELECT count(*) FROM grdb_migrations"
     before = old.sql(count)
-    run(binaries.kmsd, "allow-export", "--data", old.data, "--group", *old.sql("SELECT group_id FROM sobject"))
+    export = run(binaries.kmsd, "allow-export", "--data", old.data, "--key", "aes", check=False)
+    assert "start this version of kmsd serve" in output_of(export)
     run(binaries.kmsd, "archive-log", "--data", old.data)
     assert old.sql(count) == before
     assert "all is well" in old.verify()

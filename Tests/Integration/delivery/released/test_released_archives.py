@@ -60,7 +60,7 @@ def test_management_records_outlast_the_archives(archived, facts, tmp_path):
     assert archived.verify().endswith("all is well")
     run(archived.program, "backup", "--data", archived.data, tmp_path / "backup")
     before = archived.data.rename(tmp_path / "before")
-    key = ("--master-key-file", before / "master.key")
+    key = ("--master-key-file", before / "master.key", "--unauthenticated")
     assert "all is well" in output_of(
         run(archived.program, "restore", "--data", archived.data, *key, tmp_path / "backup")
     )

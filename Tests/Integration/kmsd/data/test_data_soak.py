@@ -8,9 +8,7 @@ import subprocess
 from contextlib import closing
 
 import pytest
-from cryptography.hazmat.primitives import hashes
-from cryptography.hazmat.primitives.ciphers.aead import AESGCM
-from cryptography.hazmat.primitives.kdf.hkdf import HKDF
+from kmsd_checks.authentic_rows import audit_key
 from processes import clean_environment
 
 pytestmark = pytest.mark.slow
@@ -22,11 +20,8 @@ MEMORY = 60_000
 
 def append(kms):
     """Records as kmsd would write them, computed by another implementation of the chain."""
-    master_key = bytes.fromhex((kms.data / "master.key").read_text())
-    sealing_key = HKDF(hashes.SHA256(), 32, None, b"kms-pkcs11 kmsd seal 1").derive(master_key)
     with closing(sqlite3.connect(kms.data / "kmsd.sqlite")) as database, database:
-        (box,) = database.execute("SELECT value FROM setting WHERE name = 'audit-key'").fetchone()
-        key = AESGCM(sealing_key).decrypt(box[1:13], box[13:], b"audit-key")
+        key = audit_key(kms.data, database)
         count, chain = database.execute("SELECT count, chain FROM audit_head").fetchone()
         columns = "time, action_type, actor_id, object_id, record"
         *fields, record = database.execute(f"SELECT {columns} FROM audit").fetchone()

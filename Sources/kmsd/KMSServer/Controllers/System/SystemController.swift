@@ -19,13 +19,14 @@ struct SystemController {
         // A web server's app asks before it deletes a key file.
         routes.on(.get, "/sys/v1/backup") { _, _, principal in
             let status = BackupStatus.current(in: core.directory)
-            let start = Timestamp(seconds: status.lastSuccess)
-            // A time in the future would vouch for keys that the backup lacks.
-            let isKnown: Bool = start.seconds > 0 && start <= .now
             var backup = LastBackup(
-                startedAt: isKnown ? start : nil, hasFailed: status.hasFailed, lostFiles: startFiles.lost)
-            let isTested = try await core.pool.read { db in try TestedMasterKey(in: core.directory).isCurrent(in: db) }
-            if !isTested { backup.hasUntestedMasterKey = true }
+                startedAt: status.lastSuccess > 0 ? Timestamp(seconds: status.lastSuccess) : nil, hasFailed: status.hasFailed,
+                lostFiles: startFiles.lost)
+            let proof = TestedMasterKey(in: core.directory)
+            if try await !core.pool.read(proof.isCurrent) {
+                (backup.hasUntestedMasterKey, backup.untestedSince) = (true, proof.lastChange)
+            }
+            if !proof.hasBackupElsewhere, !core.directory.isSurvived(by: status.file) { backup.isOnDataDisk = true }
             let rehearseStart = core.startRehearsal.withLock { $0 }
             switch try await rehearseStart() {
             case .passes: break

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+internal import FoundationEssentials
+internal import Glibc
+internal import KMSSupport
+
+/// The folders for what must not be in a copy of the data directory, or must outlive it.
+extension DataDirectory {
+    /// The directory of kmsd.service and of the container image.
+    package static var packaged: String { "/var/lib/kmsd/data" }
+
+    package var isPackaged: Bool { absolutePath == Self.packaged }
+    package var absolutePath: String { DataDirectory(URL(filePath: path).absoluteURL.standardized.path).path }
+    package var backups: BackupFolder { BackupFolder(of: self) }
+
+    /// Such as `DIR-key`. Those of the packaged directory are outside the user's home too.
+    func sibling(_ name: String) -> String { "\(isPackaged ? Path.parent(of: Self.packaged) : absolutePath)-\(name)" }
+
+    /// Makes such a folder for the owner of the data, unless it exists.
+    func makeSibling(_ folder: String) throws(StartError) {
+        let place = Path.target(of: folder)
+        guard mkdir(place, 0o700) == 0 else {
+            guard errno != EEXIST else { return }
+            throw StartError(
+                "cannot create \(folder): \(String(cString: strerror(errno))); create it for kmsd's user, with mode 0700",
+                .cannotCreate)
+        }
+        let descriptor = open(place, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
+        defer { close(descriptor) }
+        guard owner?.take(descriptor) ?? true else { throw StartError(cannot: "change the owner of \(folder)", errno) }
+        try? FileCheck.sync(Path.parent(of: place))
+    }
+
+    /// A saved copy of the master key must not be lost with kmsd's files, nor be copied with its backups.
+    package func refuseOwnFolder(_ folder: String, for copy: String) throws(StartError) {
+        let own = [("data directory", path), ("folder of kmsd's own key", KeyFolder(of: self).path), ("folder of the backups", backups.path)]
+        guard let given = FileIdentity(of: folder), let (name, _) = own.first(where: { FileIdentity(of: $1) == given }) else { return }
+        throw StartError("\(copy) is in the \(name); keep your copy of the master key elsewhere, and specify that", .usage)
+    }
+
+    /// Whether a file would survive the loss of the data's disk.
+    package func isSurvived(by file: String) -> Bool {
+        Mount(of: file)?.isTemporary == false && !DiskSpace.isShared(databaseFile, file)
+    }
+}

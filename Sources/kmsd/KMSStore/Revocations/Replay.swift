@@ -1,0 +1,249 @@
+// SPDX-License-Identifier: Apache-2.0
+internal import FortanixAPI
+internal import FoundationEssentials
+package import GRDB
+package import KMSModel
+internal import KMSSupport
+
+/// Takes away in older data what was taken away later. It grants no permission, but a credential is replaced by its successor.
+package struct Replay {
+    private let keys: StoreKeys
+    private let db: Database
+
+    package init(with keys: StoreKeys, in db: Database) { (self.keys, self.db) = (keys, db) }
+
+    /// Applies the entries that the database lacks, and audits them.
+    ///
+    /// - Parameters:
+    ///   - time: when the data was current.
+    ///   - applies: false only stores the entries, so that no start applies them either.
+    /// - Returns: a line for each subject that changes, or would change.
+    package func run(_ entries: [Revocations.Entry], at time: Timestamp = .now, applies: Bool = true) throws -> [String] {
+        let missing = try keys.revocations.missing(of: entries, at: time, in: db)
+        guard !missing.isEmpty else { return [] }
+        var changes: [String] = []
+        try db.inSavepoint {
+            changes = try missing.flatMap { try apply($0.access, to: $0.id) }
+            return applies ? .commit : .rollback
+        }
+        // These changes are no new revocations. A newer backup would otherwise lose what this one never had.
+        try Revocations.forgetNoted(in: db)
+        for entry in missing { try keys.revocations.store(entry, in: db) }
+        let opening = applies ? "Revoked again" : "Not revoked again"
+        try keys.chain.append(changes.map { AuditEvent(system: "\(opening): \($0)") }, in: db)
+        return changes
+    }
+
+    private func apply(_ access: Access, to id: String) throws -> [String] {
+        let subject: String
+        let changes: [String]
+        switch access {
+        case .key(let latest):
+            guard let key = try Access.key(id, in: db) else { return [] }
+            (subject, changes) = ("key \(key.object.quotedLabel)", try restrict(key, to: latest))
+        case .app(let latest):
+            guard let app = try AppStore.find(id: id, in: db) else { return [] }
+            (subject, changes) = ("app \(app.name.quoted)", try restrict(app, to: latest))
+        case .member(let latest):
+            guard let user = try Access.member(id, in: db) else { return [] }
+            (subject, changes) = ("user \(user.email.quoted)", try restrict(user, to: latest))
+        case .login(let latest):
+            guard let user = try UserStore.memberships(of: id, in: db).first else { return [] }
+            (subject, changes) = ("user \(user.email.quoted)", try replaceLogin(of: user, by: latest))
+        case .plugin(let latest):
+            guard let plugin = try Access.plugin(id, in: db) else { return [] }
+            (subject, changes) = ("plugin \(plugin.name.quoted)", try restrict(plugin, to: latest))
+        case .policy(let latest): return try latest.map { try guardGroup(id, by: $0) } ?? []
+        case .account(let requiresTOTP):
+            guard requiresTOTP, var account = try AccountStore.find(id: id, in: db), account.totpRequired != true else { return [] }
+            account.totpRequired = true
+            try AccountStore.update(account, in: db)
+            return ["account \(account.name.quoted): requires a second factor"]
+        case .tlsKey(let certificate, let sealedKey):
+            guard opens(sealedKey, as: .tlsKey(name: TLSIdentityStore.Name.server.rawValue)) else {
+                return ["kmsd's TLS key: still the old one; run kmsd rotate-tls-key"]
+            }
+            try TLSIdentityStore.set(.server, .init(certificate: Array(certificate), sealedKey: Array(sealedKey)), in: db)
+            return ["kmsd's TLS key: replaced"]
+        case .census(let ids, _):
+            return try Access.deletable(in: db).filter { !ids.contains($0.id) }.flatMap { try apply($0.deleted, to: $0.id) }
+        }
+        return changes.isEmpty ? [] : ["\(subject): \(changes.joined(separator: ", "))"]
+    }
+
+    /// False if another master key was current when the entry was made.
+    private func opens(_ box: Data, as what: CryptoEngine.Sealed) -> Bool {
+        (try? keys.engine.open(Array(box), as: what)) != nil
+    }
+
+    /// Returns false, with nothing changed, if the older data cannot do without the subject, such as its last administrator.
+    private func attempt(_ change: () throws -> Void) throws -> Bool {
+        do {
+            try db.inSavepoint {
+                try change()
+                return .commit
+            }
+            return true
+        } catch let error as KMSError where error.status == .conflict {
+            return false
+        }
+    }
+
+    // MARK: Keys
+
+    private func restrict(_ old: KeyRecord, to latest: Access.Key) throws -> [String] {
+        var record = old
+        var changes: [String] = []
+        let state = record.object.state
+        if latest.state == .compromised || latest.state == .deactivated, ![latest.state, .compromised, .destroyed].contains(state) {
+            (record.object.state, record.object.compromiseDate) = (latest.state, latest.compromise)
+            changes.append("revoked")
+        }
+        if let end = latest.deactivation, record.object.deactivationDate.map({ end < $0 }) ?? true {
+            record.object.deactivationDate = end
+            if changes.isEmpty { changes.append("ends at \(end.rfc3339)") }
+        }
+        var isEnabled = latest.isEnabled
+        if let group = latest.group, group != record.object.groupID {
+            if try GroupStore.find(id: group, account: record.object.acctID ?? "", in: db) != nil {
+                record.object.groupID = group
+                changes.append("moved to its later group")
+            } else {
+                isEnabled = false
+            }
+        }
+        if !isEnabled, record.object.scheduledDeletion?.wasEnabled ?? record.object.enabled {
+            record.object.enabled = false
+            record.object.scheduledDeletion?.wasEnabled = false
+            changes.append("disabled")
+        }
+        if !record.object.keyOps.values.isSubset(of: latest.operations.values) {
+            record.object.keyOps.values.formIntersection(latest.operations.values)
+            changes.append("fewer operations")
+        }
+        if !changes.isEmpty { try KeyStore.update(record, in: db) }
+        return changes
+    }
+
+    private func guardGroup(_ id: String, by text: String) throws -> [String] {
+        let policy = try StoredJSON.value(ApprovalPolicy.self, text)
+        guard let account = try String.fetchOne(db, sql: "SELECT acct_id FROM \"group\" WHERE group_id = ?", arguments: [id]),
+            var group = try GroupStore.find(id: id, account: account, in: db), group.approvalPolicy != policy
+        else { return [] }
+        // Such a group would be locked for good.
+        guard try policy.isSatisfied(by: ApproverStore.able(policy.approvers, account: account, in: db)) else {
+            return ["group \(group.name.quoted): this data lacks its later approvers; set its approval policy again"]
+        }
+        group.approvalPolicy = policy
+        try GroupStore.update(group, in: db)
+        return ["group \(group.name.quoted): its later approval policy"]
+    }
+
+    private func restrict(_ old: Plugin, to latest: Access.PluginUse?) throws -> [String] {
+        guard let latest else {
+            try PluginStore.delete(old.pluginID, in: db)
+            return ["deleted"]
+        }
+        var plugin = old
+        plugin.enabled = old.enabled && latest.isEnabled
+        plugin.groups = old.groups.filter(latest.groups.contains)
+        if let group = plugin.defaultGroup, !plugin.groups.contains(group) { plugin.defaultGroup = plugin.groups.first }
+        guard plugin.enabled != old.enabled || plugin.groups != old.groups else { return [] }
+        try PluginStore.update(plugin, in: db)
+        return [plugin.enabled ? "fewer groups" : "disabled"]
+    }
+
+    // MARK: Apps
+
+    private func restrict(_ old: AppRecord, to latest: Access.App?) throws -> [String] {
+        var app = old
+        guard let latest else {
+            if try attempt({ try AppStore.delete(old, in: db) }) { return ["deleted"] }
+            app.enabled = false
+            try AppCredentials(engine: keys.engine).set(nil, size: nil, migration: nil, of: &app)
+            try AppStore.update(app, in: db)
+            return ["disabled, because an approval policy needs it"]
+        }
+        var changes = try replaceCredential(of: &app, by: latest)
+        if app.enabled, !latest.isEnabled {
+            app.enabled = false
+            changes.append("disabled")
+        }
+        app.isAdministrative = old.isAdministrative && latest.isAdministrative
+        let all = Set(AppPermission.allCases)
+        for (group, granted) in old.groups {
+            guard let remaining = latest.groups[group] else {
+                app.groups.removeValue(forKey: group)
+                continue
+            }
+            let kept = (granted ?? all).intersection(remaining ?? all)
+            if kept != granted ?? all { app.groups[group] = kept }
+        }
+        if let group = app.defaultGroup, !app.groups.keys.contains(group) { app.defaultGroup = app.groups.keys.min() }
+        if app.groups != old.groups || app.isAdministrative != old.isAdministrative { changes.append("fewer permissions") }
+        if latest.addresses != .allowAll, latest.addresses != app.addressPolicy {
+            app.addressPolicy = latest.addresses
+            changes.append("its later addresses")
+        }
+        if !changes.isEmpty { try AppStore.update(app, in: db) }
+        return changes
+    }
+
+    private func replaceCredential(of app: inout AppRecord, by latest: Access.App) throws -> [String] {
+        guard !app.secretHash.equals(Secret(latest.secretHash)) else { return [] }
+        if let hash = latest.votingKeyHash, try !SuspendedVotes.contains(app.id, in: db) {
+            try SuspendedVotes.insert(app.id, votingKeyHash: Secret(hash), in: db)
+        }
+        guard opens(latest.sealedSecret, as: .appSecret(id: app.id)) else {
+            try AppCredentials(engine: keys.engine).set(nil, size: nil, migration: nil, of: &app)
+            return ["a new API key, which kmsctl app show-key prints"]
+        }
+        (app.secretHash, app.sealedSecret) = (Secret(latest.secretHash), Array(latest.sealedSecret))
+        (app.credential, app.certificateHash) = (latest.credential, latest.certificateHash.map(Array.init))
+        app.previous = nil
+        if let hash = latest.previousHash, let until = latest.previousUntil { app.previous = .init(hash: Secret(hash), until: until) }
+        return ["its later credential"]
+    }
+
+    // MARK: Users
+
+    private func restrict(_ old: UserRecord, to latest: Access.Member?) throws -> [String] {
+        guard let latest else {
+            if try attempt({ try UserStore.removeMember(old, in: db) }) { return ["removed"] }
+            return try lockOut(old)
+        }
+        var user = old
+        user.isEnabled = old.isEnabled && latest.isEnabled
+        let ranks: [AccountRole] = [.member, .auditor, .administrator]
+        user.role = ranks.first { $0 == old.role || $0 == latest.role } ?? .member
+        if latest.role != .administrator {
+            user.groups = old.groups.reduce(into: [:]) { groups, grant in
+                let roles = grant.value.intersection(latest.groups[grant.key] ?? [])
+                if !roles.isEmpty { groups[grant.key] = roles }
+            }
+        }
+        guard user != old else { return [] }
+        guard try attempt({ try UserStore.update(user, in: db) }) else { return try lockOut(old) }
+        return [user.isEnabled ? "fewer rights" : "disabled"]
+    }
+
+    private func replaceLogin(of user: UserRecord, by latest: Access.Login) throws -> [String] {
+        var changes: [String] = []
+        if user.passwordHash != latest.passwordHash {
+            try UserStore.setPassword(
+                of: user.id, hash: latest.passwordHash, byAdministrator: latest.isPasswordSetByAdministrator, in: db)
+            changes.append("the later password")
+        }
+        guard user.totpID != latest.totpID else { return changes }
+        try TOTPStore.remove(of: user.id, in: db)
+        guard let box = latest.sealedTOTP else { return changes + ["no second factor"] }
+        guard opens(box, as: .totp(user: user.id)) else { return try lockOut(user) }
+        try db.execute(sql: "INSERT INTO totp VALUES (?, ?, ?)", arguments: [user.id, latest.totpID, box])
+        return changes + ["the later second factor"]
+    }
+
+    private func lockOut(_ user: UserRecord) throws -> [String] {
+        try UserStore.setPassword(of: user.id, hash: "no password has this hash", in: db)
+        return ["locked out until you run kmsd reset-password"]
+    }
+}

@@ -1,0 +1,63 @@
+"""The first start on the last release's data: its backup, the rows' MACs, and the move of the master key."""
+
+import base64
+import gzip
+import shutil
+import signal
+import sqlite3
+from contextlib import closing
+
+import pytest
+
+from kmsd_checks.small_disk import FaultyDisk
+from processes import clean_environment, output_of, run
+from releases import NEWEST, RELEASES
+
+pytestmark = pytest.mark.parametrize("release", [RELEASES[NEWEST]], indirect=True)
+
+
+def uses(kms, facts):
+    return [kms.send("POST", path, body, f"Basic {facts['api_key']}")[0] for path, body, _ in facts["uses"]]
+
+
+@pytest.mark.parametrize("stride", [23, pytest.param(1, marks=pytest.mark.slow)])
+def test_the_next_start_finishes_a_killed_one(old, facts, tmp_path, stride):
+    original, disk = shutil.copytree(old.data, tmp_path / "original"), FaultyDisk(tmp_path, old.data)
+    # An address that is not this machine's ends a start that was not killed.
+    serve = (old.program, "serve", "--data", old.data, "--listen", "192.0.2.1:8443")
+    number = 0
+    while True:
+        number += stride
+        for folder in tmp_path.glob("data*"):
+            shutil.rmtree(folder)
+        shutil.copytree(original, old.data)
+        result = run(*serve, env=clean_environment(**disk.environment, FAULTY_DISK_KILL=str(number)), check=False)
+        old.start()
+        try:
+            assert set(uses(old, facts)) == {200}
+        finally:
+            old.stop()
+        assert old.verify().endswith("all is well")
+        assert (old.data / "master.key").readlink() == tmp_path / "data-key/master.key"
+        assert (old.data / "master.key").read_text() == facts["files"]["master.key"]
+        assert any((tmp_path / "data-backup").glob("kmsd-*Z"))
+        if result.returncode != -signal.SIGKILL:
+            break
+    assert result.returncode == 69 and number > 3 * stride, output_of(result)
+
+
+def test_a_restore_repeats_what_that_release_has_revoked(old, release, facts, tmp_path):
+    backup = tmp_path / "backup"
+    backup.write_bytes(gzip.decompress(base64.b64decode((release / "backup.gz.base64").read_bytes())))
+    app = base64.b64decode(facts["api_key"]).decode().partition(":")[0]
+    with closing(sqlite3.connect(old.data / "kmsd.sqlite")) as database, database:
+        database.execute("PRAGMA foreign_keys = ON")
+        database.execute("DELETE FROM app WHERE app_id = ?", [app])
+    old.start()
+    old.stop()
+    assert ": deleted" in output_of(run(old.program, "restore", "--replace", "--data", old.data, backup))
+    old.start()
+    try:
+        assert set(uses(old, facts)) == {401}
+    finally:
+        old.stop()
