@@ -80,13 +80,13 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The last backup of kmsd on {{ $labels.instance }} failed. Run systemctl status kmsd-backup.
+          summary: The last backup of kmsd on {{ $labels.instance }} failed. Run journalctl -u kmsd.
       - alert: KmsdBackupMissing
         expr: time() - kmsd_backup_last_success_timestamp_seconds > 36 * 3600
         labels:
           severity: warning
         annotations:
-          summary: kmsd on {{ $labels.instance }} has no backup from the last 36 hours. Check kmsd-backup.timer.
+          summary: kmsd on {{ $labels.instance }} has no backup from the last 36 hours. Run kmsd backup.
       - alert: KmsdServerCertificateExpiring
         expr: >-
           (kmsd_tls_certificate_end_timestamp_seconds > 0) - time() < 10 * 86400

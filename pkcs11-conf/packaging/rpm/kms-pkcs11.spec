@@ -125,7 +125,7 @@ if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then systemctl disable --now kms-
 # User and folder stay when the package is removed: without the data the keys are lost.
 getent passwd kmsd >/dev/null ||
     useradd --system --user-group --home-dir /var/lib/kmsd --no-create-home --shell /sbin/nologin kmsd
-install -d -o kmsd -g kmsd -m 0700 /var/lib/kmsd
+install -d -o kmsd -g kmsd -m 0700 /var/lib/kmsd /var/lib/kmsd-key /var/lib/kmsd-backup
 
 %post -n kmsd
 # Nothing serves before `kmsd init` and `systemctl enable`.
