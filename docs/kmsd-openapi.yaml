@@ -83,6 +83,8 @@ paths:
                   invalid_settings: { type: boolean, description: kmsd's next start would refuse its settings or TLS files }
                   lost_names: { type: array, items: { type: string }, description: The names that kmsd's TLS certificate would lose at the next start }
                   untested_master_key: { type: boolean, description: No backup has been tested with a copy of the current master key }
+                  untested_since: { $ref: '#/components/schemas/Time' }
+                  on_data_disk: { type: boolean, description: No backup is known that would survive the disk with kmsd's data }
                   standby: { type: boolean, description: The app has reached a standby }
                   lost_files: { type: array, items: { type: string }, description: The files that kmsd needs for its next start and has lost }
                   findings:

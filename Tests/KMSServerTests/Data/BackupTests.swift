@@ -236,8 +236,9 @@ struct BackupTests {
             try stage.testBackup()
             #expect(try await !stage.status().contains("untested_master_key"))
             try await stage.kms.core.audit.settle()
-            let old = try #require(try MasterKeyRotation(live, from: MasterKeySource()) { _ in .file }.run().oldKeyFile)
-            #expect(try test(with: TestFile(old)) == .other)
+            let old = try stage.folder["copy"].write(#require(live.files["master.key"].content))
+            _ = try MasterKeyRotation(live, from: MasterKeySource()) { _ in .file }.run()
+            #expect(try test(with: old) == .other)
             expectFailure(.usage, "specify your copy") { try test(with: live.files["master.key"]) }
             #expect(try await stage.status().contains("untested_master_key"))
             try stage.backUp(to: stage.backup)

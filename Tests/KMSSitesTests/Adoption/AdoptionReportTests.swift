@@ -109,7 +109,7 @@ struct AdoptionReportTests {
 
                 The server file can no longer import keys. It still has this server's API key, so delete every copy.
                 The key files are still on disk: a.key.
-                Next, back up the KMS, and run `kmsctl nginx delete-key-files --nginx-conf nginx.conf`.
+                Next, run `kmsctl nginx delete-key-files --nginx-conf nginx.conf`.
                 """)
         #expect(admin.files == files && admin.web.reloads == reloads && admin.keyNames == ["a-test"])
     }

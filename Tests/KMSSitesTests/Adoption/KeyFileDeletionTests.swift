@@ -12,7 +12,10 @@ struct KeyFileDeletionTests {
 
     private let admin: SimulatedOperator
 
-    init() throws { admin = try SimulatedOperator() }
+    init() throws {
+        admin = try SimulatedOperator()
+        admin.group.backup = Self.backup(afterKeys: 1)
+    }
 
     private func deletion(allowing options: [String] = [], sites: [String] = []) throws -> KeyFileDeletion {
         let overrides = KeyFileDeletion.Overrides(
@@ -28,27 +31,12 @@ struct KeyFileDeletionTests {
     @Test func onlyTheKeyFileOfTheNamedSiteIsDeleted() throws {
         try admin.addSite("b")
         try admin.adopt()
-        let caveat = "kmsctl knows of no backup of the KMS."
-        admin.expect(try admin.text(of: deletion()), has: caveat)
-        admin.group.backup = Self.backup(afterKeys: 1)
         var expected = admin.files
         let planned = try deletion(sites: ["a.test"])
-        #expect(admin.files == expected && !admin.text(of: planned).contains(caveat))
+        #expect(admin.files == expected)
         admin.expect(try admin.run(planned), has: "Next, replace the imported keys (a-test).")
         expected["a.key"] = nil
         #expect(admin.files == expected)
-    }
-
-    @Test func anUntestedBackupIsInThePlanAndThePrompt() throws {
-        try admin.adopt()
-        admin.group.backup = Self.backup(afterKeys: 1)
-        #expect(try deletion().question == "Continue?")
-        admin.group.backup?.hasUntestedMasterKey = true
-        let planned = try deletion()
-        admin.expect(admin.text(of: planned), has: "kmsd test-backup")
-        #expect(planned.question.contains("no backup that you can restore"))
-        try admin.run(planned)
-        #expect(!admin.exists("a.key"))
     }
 
     static let obstacles: [Case] = [
@@ -58,8 +46,12 @@ struct KeyFileDeletionTests {
         Case("It has changed since the adoption. If nothing needs its content, add --allow-changed") {
             try $0.write(SimulatedOperator.newKey().pem().text, to: "a.key")
         },
+        Case("If it has one with this key, add --allow-no-backup") { $0.group.backup = nil },
+        Case("The KMS has no backup. Run `kmsd backup` on kmsd's machine, or add --allow-no-backup") {
+            $0.group.backup = LastBackup(startedAt: nil, hasFailed: false)
+        },
         Case("on kmsd's machine, or add --allow-no-backup") { $0.group.backup = backup(afterKeys: -1) },
-        Case("Run `systemctl start kmsd-backup` on kmsd's machine, or add --allow-no-backup") {
+        Case("Run `kmsd backup` on kmsd's machine, or add --allow-no-backup") {
             $0.group.backup = backup(afterKeys: 0)
         },
     ]
@@ -74,6 +66,13 @@ struct KeyFileDeletionTests {
         #expect(admin.exists("a.key"))
         try admin.run(deletion(allowing: options.filter(obstacle.text.hasSuffix)))
         #expect(!admin.exists("a.key"))
+    }
+
+    @Test func aFileIsKeptUntilABackupIsTested() throws {
+        try admin.adopt()
+        admin.group.backup?.hasUntestedMasterKey = true
+        admin.expect(try admin.run(deletion()), has: "kmsd test-backup")
+        #expect(admin.exists("a.key"))
     }
 
     static let failures: [Case] = [

@@ -18,6 +18,6 @@ extension Diagnosis {
         warn(
             .site, slot: nil, subject: paths.first,
             "the private keys of adopted sites are still on disk: \(Output.firstFew(paths))",
-            remedy: "Back up the KMS, and run `kmsctl nginx delete-key-files`.")
+            remedy: "Run `kmsctl nginx delete-key-files`.")
     }
 }

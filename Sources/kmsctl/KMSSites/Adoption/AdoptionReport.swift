@@ -230,7 +230,7 @@ struct AdoptionReport {
         guard !conclusion.keyFiles.isEmpty else { return replacement }
         let fact = "The key files are still on disk: \(Output.firstFew(conclusion.keyFiles))."
         let deletion = "`kmsctl nginx delete-key-files\(conclusion.nginxOption)`"
-        guard !replacement.isEmpty else { return [fact, "Next, back up the KMS, and run \(deletion)."] }
+        guard !replacement.isEmpty else { return [fact, "Next, run \(deletion)."] }
         return ["\(fact) --undo returns to them until you run \(deletion)."] + replacement
     }
 }

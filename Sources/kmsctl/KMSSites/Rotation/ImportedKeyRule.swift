@@ -66,9 +66,7 @@ struct ImportedKeyRule {
 
     func replace(key name: String, _ kms: any KeyManager) throws -> Sobject {
         let key = try kms.rotateWithoutExport(key: name)
-        Output.note(
-            "replaced the imported key \"\(name)\". Take a backup: earlier backups, a standby and a fallback lack the new key"
-        )
+        Output.note("replaced the imported key \"\(name)\". A standby and a fallback lack the new key")
         if key.keyOps.contains(.export) {
             Output.note(
                 "warning: \"\(name)\" was imported as exportable, and this KMS cannot change that. Give the site a key with another name"

@@ -36,8 +36,7 @@ struct RotationTurn {
             _ = try run.advance()
             findings = RotationRules.findings(run.facts)
             guard !run.revokedKeys.isEmpty else { return }
-            Output.note(
-                "\(task.site.title): the stolen key is revoked. Take a backup: an older one brings the key back")
+            Output.note("\(task.site.title): the stolen key is revoked")
         }
     }
 

@@ -75,7 +75,6 @@ extension AppCommand {
                     secret_size: AppRequest.defaultSecretSize, credential_migration_period: keepOld?.seconds),
                 doing: "replacing the API key of \"\(app.name)\"")
             try destination.deliver(app, isNew: true, client, options)
-            defer { client.noteThatRestoreUndoesThis() }
             if keepOld == nil, let setup = try ServerApps.stopImports(of: app, client) {
                 Output.note("disabled \(setup), so the server's file can no longer import keys")
             }

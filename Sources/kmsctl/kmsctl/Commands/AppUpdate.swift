@@ -81,10 +81,6 @@ extension AppCommand {
                 doing: "changing app \"\(app.name)\"", as: App.self)
             let setup: String? = login == false ? try ServerApps.stopImports(of: app, client) : nil
             let isChanged: Bool = try setup != nil || before != AppCommand.settings(of: app, client)
-            let mayRestrict =
-                login == false || !removeGroup.isEmpty || grants.modified != nil
-                || !["any", nil].contains(addresses.first)
-            if isChanged, mayRestrict { client.noteThatRestoreUndoesThis() }
             try Output.show(changed, changed: isChanged, asJSON: options.json) {
                 (isChanged ? "Changed \(changed.name)." : "\(changed.name) is unchanged.")
                     + (setup.map { " Disabled \($0), so the server's file can no longer import keys." } ?? "")

@@ -61,7 +61,6 @@ extension GroupCommand {
                 .patch, "/sys/v1/groups/\(AdminClient.escaped(id))", body: request, doing: "changing group \"\(name)\"",
                 as: GroupResponse.self)
             let isChanged: Bool = try Output.compact(GroupView(before)) != Output.compact(GroupView(group))
-            if isChanged, !approvers.isEmpty { client.noteThatRestoreUndoesThis() }
             try Output.show(GroupView(group), changed: isChanged, asJSON: options.json) {
                 isChanged ? "Changed \(group.name)." : "\(group.name) is unchanged."
             }

@@ -123,7 +123,6 @@ struct RenewerCommand: ParsableCommand {
             defer { kms.close() }
             let done: RenewerSetup.Result = try RenewerSetup(group: group, state: directory.state, kms, options)
                 .run(settings)
-            if replace || newAccount { kms.noteThatRestoreUndoesThis() }
             if done.isChanged { LocalSync.run(key: nil, group: done.settings.groupID, { kms }, options) }
             let result: Result = Result(
                 group: done.settings.group, app: done.app, thumbprint: done.settings.account,
@@ -205,7 +204,6 @@ struct RenewerCommand: ParsableCommand {
                 FileUsers.warn(aboutSitesOf: Set(try setup.sites().map(\.key)))
                 try deletion.confirm([thing], when: "", options)
                 try setup.remove()
-                kms.noteThatRestoreUndoesThis()
             }
             try Output.show(Result(group: group, unrenewed_sites: sites), changed: exists, asJSON: options.json) {
                 guard exists else { return Output.printable("The group \(group) has no renewer; nothing was changed.") }

@@ -133,8 +133,6 @@ struct UserCommand: ParsableCommand {
                 .patch, "/sys/v1/users/\(AdminClient.escaped(found.userID))", body: request,
                 doing: "changing user \"\(found.userEmail)\"", as: User.self)
             let isChanged: Bool = try Output.compact(UserView(found, nil)) != Output.compact(UserView(changed, nil))
-            let mayRestrict = login == false || role != nil || !modified.isEmpty || !removed.isEmpty
-            if isChanged, mayRestrict { client.noteThatRestoreUndoesThis() }
             try Output.show(UserView(changed, nil), changed: isChanged, asJSON: options.json) {
                 isChanged ? "Changed \(changed.userEmail)." : "\(changed.userEmail) is unchanged."
             }

@@ -21,7 +21,7 @@ struct LoginCommand: ParsableCommand {
                 prints the password:
 
                   kmsd init --host kms.example.com
-                  systemctl enable --now kmsd kmsd-backup.timer
+                  systemctl enable --now kmsd
 
                 kmsctl prompts for the password and a second factor, unless an option, KMSCTL_PASSWORD or KMSCTL_CODE has \
                 them. It saves the session in ~/.config/kmsctl/session.json. OpenBao and Vault need no login: see \

@@ -56,7 +56,6 @@ struct PasswordCommand: ParsableCommand {
             do {
                 try client.send(.post, "/sys/v1/users/change_password", body: request, doing: "changing the password")
                 if next.equals(current) { Output.note("the new password is the same as the old one; choose another") }
-                client.noteThatRestoreUndoesThis()
                 return session.user
             } catch let failure as CommandFailure where failure.code == .unauthenticated {
                 continue
@@ -92,7 +91,6 @@ struct PasswordCommand: ParsableCommand {
         try client.send(
             .patch, "/sys/v1/users/\(AdminClient.escaped(found.userID))", body: request,
             doing: "changing the password of \"\(found.userEmail)\"")
-        client.noteThatRestoreUndoesThis()
         return found.userEmail
     }
 }

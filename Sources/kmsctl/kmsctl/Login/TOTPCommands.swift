@@ -35,7 +35,6 @@ extension UserCommand {
             guard account.totpRequired ?? false == !off else {
                 throw CommandFailure(.refused, "this kmsd has no two-factor authentication", remedy: "Upgrade it.")
             }
-            if !off { client.noteThatRestoreUndoesThis() }
             try Output.show(change, asJSON: options.json) {
                 "Two-factor authentication is now \(off ? "optional" : "required")."
             }
@@ -61,7 +60,6 @@ extension UserCommand {
             try client.send(
                 .delete, "/sys/v1/users/\(AdminClient.escaped(found.userID))/totp",
                 doing: "resetting the second factor of \"\(found.userEmail)\"")
-            client.noteThatRestoreUndoesThis()
             try Output.show(["user_id": found.userID, "user_email": found.userEmail], asJSON: options.json) {
                 "Removed the second factor of \(found.userEmail)."
             }

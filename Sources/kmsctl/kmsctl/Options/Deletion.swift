@@ -51,7 +51,6 @@ struct DeletionOptions: ParsableArguments {
             ]
             try Output.show(result, changed: true, asJSON: options.json) { "Deleted \(thing.label)." }
             try thing.finish()
-            if ["app", "user"].contains(thing.kind) { client.noteThatRestoreUndoesThis() }
         }
     }
 }

@@ -19,7 +19,6 @@ struct VersionsOption: ParsableArguments {
         let report = KeyChangeReport(
             change: change, kms: kms, asJSON: options.json, asLines: allVersions || names.count > 1)
         for plan in plans { try report.print(try kms.apply(change, following: plan)) }
-        if change.stopsKey { kms.noteThatRestoreUndoesThis() }
         if change.stopsKey, !options.json, let delay = kms.remedies.lateStop { Output.note(delay) }
         if let fallback = (try? options.target(for: .keys(.read)))?.slot.fallback {
             Output.note(

@@ -103,7 +103,7 @@ def test_the_first_renewal_replaces_an_imported_key(host):
     }
     old = host.kms.ask("PUT", "/crypto/v1/keys", body | {"key_ops": ["SIGN", "EXPORT", "APPMANAGEABLE"]})
     host.store_chain(KEY, host.ca.issue(WWW, key), host.kms.group_id)
-    assert "Take a backup" in host.site("renew", WWW)
+    assert "replaced the imported key" in host.site("renew", WWW)
     new = host.objects()[KEY]
     assert new["origin"] == "FortanixHSM" and "EXPORT" not in new["key_ops"]
     assert host.stored(KEY).public_key() != key.public_key()

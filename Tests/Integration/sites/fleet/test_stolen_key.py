@@ -135,22 +135,3 @@ def test_a_restored_kms_knows_nothing_of_its_servers(group):
     assert all("unknown" in output_of(group.kms.run_kmsctl(*words, check=False)) for words in lists)
     group.sync()
     assert not any("unknown" in group.admin(*words) for words in lists[:2])
-
-
-@only_kmsd
-def test_each_revocation_says_that_a_restore_undoes_it(group, tmp_path):
-    run(group.binaries.kmsd, "backup", "--data", group.kms.data, tmp_path / "backup")
-    password = written(tmp_path / "password", b"a password of enough length")
-    group.admin("app", "create", "other", "--group", group.name)
-    group.admin("user", "create", "alice@example.com", "--role=administrator", "--password-file", password)
-    for command in (
-        ("app", "reset-key", "other"),
-        ("app", "update", "other", "--disable-login"),
-        ("app", "delete", "other", "--yes"),
-        ("user", "update", "alice@example.com", "--disable-login"),
-        ("user", "delete", "alice@example.com", "--yes"),
-        ("key", "disable", KEY),
-        ("server", "remove", group.web.name, "--yes"),
-        ("renewer", "remove", "--group", group.name, group.state, "--yes"),
-    ):
-        assert "a restore would undo this" in group.admin(*command), command

@@ -117,7 +117,7 @@ async function refused() {
 const isFailure = ({ level }) => level === "failure";
 
 /**
- * A key that waits for the nightly backup needs no banner.
+ * A key that waits for the next backup needs no banner.
  * @param {Finding} finding
  */
 function backupNotice(finding) {
