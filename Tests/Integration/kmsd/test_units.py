@@ -159,13 +159,18 @@ def test_the_address_of_the_configuration_holds(machine):
 
 
 def test_backups(machine):
-    """One a day, beside the running server; a week later it is replaced."""
+    """kmsd writes the first one itself, and the unit adds more."""
+    machine("rm", "-rf", "/var/lib/kmsd-backup")
     machine.systemctl("start", UNIT)
-    for _ in range(2):
-        machine.systemctl("start", "kmsd-backup.service")
-    day = machine("date", "+%a", env=clean_environment(LC_ALL="C")).stdout.decode().strip()
-    listing = machine("find", "/var/lib/kmsd-backup", "-type", "f", "-printf", "%u %m %p\n").stdout.decode()
-    assert listing == f"kmsd 600 /var/lib/kmsd-backup/kmsd-{day}\n"
+
+    def backups():
+        return machine("find", "/var/lib/kmsd-backup", "-name", "kmsd-*Z", "-printf", "%u %m %f\n").stdout.decode()
+
+    wait_until(backups, "the first backup")
+    first = backups()
+    assert re.fullmatch(r"kmsd 600 kmsd-\d{8}T\d{6}Z\n", first)
+    machine.systemctl("start", "kmsd-backup.service")
+    assert set(backups().splitlines()) - set(first.splitlines())
     assert serves(machine)
     machine.systemctl("start", "kmsd-backup.timer")
     following = machine.property("kmsd-backup.timer", "NextElapseUSecRealtime")

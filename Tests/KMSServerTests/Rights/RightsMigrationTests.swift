@@ -21,6 +21,8 @@ struct RightsMigrationTests {
         }
         try Migrations.all.migrate(queue)
         try queue.write { db in
+            // Only the master key gives the rows their MACs.
+            db.add(function: DatabaseFunction("kmsd_mac") { _ in nil })
             let user = try #require(try UserStore.find(email: "ADMIN@x", in: db))
             #expect(user.id == "u" && user.acctID == "a" && user.passwordHash == "hash" && user.isActive)
             #expect(user.role == .administrator && user.createdAt == Timestamp(seconds: 2) && user.groups.isEmpty)

@@ -52,6 +52,11 @@ package enum MasterKeyFile {
     package static func content(_ file: String) throws(StartError) -> Secret? {
         var status = stat()
         if stat(file, &status) != 0, errno == ENOENT || errno == ENAMETOOLONG { return nil }
+        if access(file, R_OK) != 0, errno == EACCES, let target = Path.link(at: file) {
+            throw StartError(
+                "\(file) is a link to the master key \(target), which this user cannot read; run this as the key's owner. "
+                    + "If you have moved the data directory, replace the link with a copy of the key", .permission)
+        }
         try FileCheck.check(
             file, .secret, remedy: "chmod 600 \(file)", missing: "restore the master key of this data directory")
         return try SecretFile.content(file, what: "master key")

@@ -113,6 +113,6 @@ def test_a_lost_machine(center):
     for _ in range(2):
         center.run_timers()
     assert center.serial(web, WWW) != old and center.serial(web, SHOP)
-    center.kms.shell("systemctl is-active kmsd-backup.timer\n" + code_block("backup.md", "kmsd test-backup"))
+    center.kms.shell(code_block("backup.md", "kmsd test-backup"))
     for machine in (web, center.kms):
         assert "warning" not in machine.shell("kmsctl status")

@@ -190,9 +190,9 @@ def test_key_files_are_deleted_only_if_nothing_is_lost(web):
     web.pair("new")[0].rename(web.root / "changed.test.key")
     key = web.sites()[0]["key"]
     web.kms.run_kmsctl("key", "disable", key, "--yes")
-    assert "disabled" in web("delete-key-files", "--yes", code=1)
+    assert "disabled" in web("delete-key-files", "--yes", "--allow-no-backup", code=1)
     web.kms.run_kmsctl("key", "enable", key)
-    web("delete-key-files", "--yes")
+    web("delete-key-files", "--yes", "--allow-no-backup")
     assert {file.stem for file in web.root.glob("*.key")} == {"changed.test", "used.test"}
     refusal = web.adopt("--undo", code=2)
     assert "is gone" in refusal and "--site" in refusal

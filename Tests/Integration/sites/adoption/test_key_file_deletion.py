@@ -5,6 +5,7 @@ import os
 import shutil
 import struct
 import subprocess
+import time
 
 import pytest
 from any_backend import environment
@@ -12,7 +13,7 @@ from fleet import backends
 from managed import full_access
 
 from certificates import HOST
-from processes import PATIENCE, output_of, run
+from processes import PATIENCE, output_of, run, wait_until
 from tls_material import make_key, written
 
 pytestmark = pytest.mark.slow
@@ -44,9 +45,9 @@ def test_each_user_of_a_file_is_named(web):
     reference = web.root / "kms/mail-test.pem"
     for file in users:
         file.write_text(f"key = {key}\nother_key = {reference}\n")
-    assert f"{clause} it" in web("delete-key-files", "--yes") and key.exists()
+    assert f"{clause} it" in web("delete-key-files", "--yes", "--allow-no-backup") and key.exists()
     assert f"{clause} {reference}" in web("adopt", "--undo", "--dry-run")
-    web("delete-key-files", "--yes", "--allow-used")
+    web("delete-key-files", "--yes", "--allow-no-backup", "--allow-used")
     assert not key.exists()
 
 
@@ -68,7 +69,7 @@ def test_the_usual_places_need_no_option(web):
     web.nginx.wrap(*own_etc)
     web.start()
     run(*own_etc, *web.command("adopt", web.enroll(), "--yes"), env=web.env)
-    output = output_of(run(*own_etc, *web.command("delete-key-files", "--yes"), env=web.env))
+    output = output_of(run(*own_etc, *web.command("delete-key-files", "--yes", "--allow-no-backup"), env=web.env))
     assert [place for place in places if (etc / place).exists()] == ["nginx/ssl/b.key"], output
     assert "/etc/mail.conf appears to use it" in output and "could not cover" not in output
 
@@ -80,7 +81,7 @@ def test_a_file_that_changes_during_the_question_is_kept(web):
     ours, theirs = os.openpty()
     web.callback(os.close, ours)
     with subprocess.Popen(
-        web.command("delete-key-files"), env=web.env, stdin=theirs, stderr=theirs, stdout=subprocess.PIPE
+        web.command("delete-key-files", "--allow-no-backup"), env=web.env, stdin=theirs, stderr=theirs, stdout=subprocess.PIPE
     ) as process:
         os.close(theirs)
         seen = b""
@@ -92,34 +93,22 @@ def test_a_file_that_changes_during_the_question_is_kept(web):
     assert process.returncode == 0 and "--allow-changed" in output
     assert changed.exists() and not other.exists()
     assert f"still on disk: {changed}" in output_of(web.doctor())
-    web("delete-key-files", "--yes", "--allow-changed")
+    web("delete-key-files", "--yes", "--allow-no-backup", "--allow-changed")
     assert not changed.exists() and "still on disk" not in output_of(web.doctor())
 
 
 @kmsd
-def test_a_key_that_the_last_backup_lacks_is_kept(web):
-    status = web.kms.data / "backup.status"
-    web.callback(status.write_bytes, status.read_bytes())
-    first = add_site(web, "first")
+def test_a_file_is_kept_until_a_tested_backup_has_its_key(web):
+    key = add_site(web, "site")
     adopt(web)
-    assert "knows of no backup" in web("delete-key-files", "--dry-run")
+    assert "kmsd test-backup" in web("delete-key-files", "--yes") and key.exists()
+    adopted = int(time.time())
+    wait_until(lambda: int(time.time()) > adopted, "the next second")
     web.back_up_kms()
-    second, third = add_site(web, "second"), add_site(web, "third")
-    web.nginx.reload()
-    web.adopt(web.enroll())
-    run(web.binaries.kmsd, "backup", "--data", web.kms.data, web.folder / "absent/backup", check=False)
-    output = web("delete-key-files", "--yes")
-    assert "--allow-no-backup" in output and "knows of no backup" not in output
-    assert (first.exists(), second.exists()) == (False, True)
-
-    web.restore_kms()
-    assert "repaired" in web.adopt(web.enroll())
-    assert "newer than the KMS's last backup" in web("delete-key-files", "--yes")
-    web("delete-key-files", "--yes", "--allow-no-backup", "--site", "second.test")
-    assert (second.exists(), third.exists()) == (False, True)
-    run(web.binaries.kmsd, "backup", "--data", web.kms.data, web.folder / "later")
     web("delete-key-files", "--yes")
-    assert not third.exists() and web.uses_kms("third.test")
+    assert not key.exists()
+    web.restore_kms()
+    wait_until(lambda: web.uses_kms("site.test"), "a signature of the restored KMS")
 
 
 @backends("openbao")
@@ -128,8 +117,8 @@ def test_another_kms_reports_no_backup(web, backend):
     key = add_site(web, "site")
     web.start()
     web.adopt()
-    output = web("delete-key-files", "--yes")
-    assert output.count("knows of no backup") == 1 and "Next, replace the imported keys" in output
+    assert "cannot see whether the KMS has a backup" in web("delete-key-files", "--yes") and key.exists()
+    assert "Next, replace the imported keys" in web("delete-key-files", "--yes", "--allow-no-backup")
     assert not key.exists()
 
 
@@ -142,7 +131,7 @@ def test_nothing_is_deleted_if_nginx_needs_one_file(web):
         site.read_text().replace("location /", "location /up { proxy_pass https://127.0.0.1:1; } location /")
     )
     adopt(web)
-    assert "`nginx -t` fails without" in web("delete-key-files", "--yes", "--allow-used", code=2)
+    assert "`nginx -t` fails without" in web("delete-key-files", "--yes", "--allow-no-backup", "--allow-used", code=2)
     assert [list(key.parent.iterdir()) for key in keys] == [[key] for key in keys]
 
 
@@ -160,7 +149,7 @@ def test_killed_at_any_step(web, call):
 
     def is_killed(step) -> bool:
         strace = ("strace", "-o", web.folder / "trace", "-e", f"inject={call}:signal=KILL:when={step}")
-        return run(*strace, *web.command("delete-key-files", "--yes"), env=web.env, check=False).returncode != 0
+        return run(*strace, *web.command("delete-key-files", "--yes", "--allow-no-backup"), env=web.env, check=False).returncode != 0
 
     leftovers = 0
     for step in itertools.takewhile(is_killed, itertools.count(1)):
@@ -169,11 +158,11 @@ def test_killed_at_any_step(web, call):
         assert ("still on disk" in output_of(web.doctor())) == has_key, step
         if has_key:
             user = written(web.settings.parent / "user.conf", f"key {link}".encode())
-            web("delete-key-files", "--yes")
+            web("delete-key-files", "--yes", "--allow-no-backup")
             assert files() == {file, link} and link.read_bytes() == content
             user.unlink()
             assert is_killed(step)
-        web("delete-key-files", "--yes")
+        web("delete-key-files", "--yes", "--allow-no-backup")
         assert files() == set(), step
         file.write_bytes(content)
         link.symlink_to("../privkey1.pem")

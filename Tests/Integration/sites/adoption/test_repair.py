@@ -87,7 +87,7 @@ def test_a_key_that_the_kms_has_lost(web):
     assert "kmsctl server add" in web.adopt(web.file, code=4)
     assert "repaired" in web.adopt(web.enroll())
     assert web.uses_kms() and web("sync") == ""
-    web("delete-key-files", "--yes")
+    web("delete-key-files", "--yes", "--allow-no-backup")
     web.kms.run_kmsctl("key", "delete", "--yes", "--force", *web.keys())
     assert f"{HOST}: failed" in web.adopt(web.enroll(), code=5)
 
@@ -98,7 +98,7 @@ def test_a_lost_list(web):
     web.kms.run_kmsctl("key", "delete", "--yes", "--force", f"{web.keys()[0]}-cert")
     assert "[unrecorded]" in web("sync", code=2)
     assert "repaired" in web.adopt() and web("sync") == ""
-    assert "delete it yourself" in web("delete-key-files", "--yes")
+    assert "delete it yourself" in web("delete-key-files", "--yes", "--allow-no-backup")
 
 
 def test_an_option_without_effect(web, pebble):

@@ -144,7 +144,7 @@ def test_changes_by_hand(web, pebble):
 
     web.kms.run_kmsctl("key", "rotate", web.sites()[-1]["key"], "--yes")
     web("sync")
-    assert "deleted" in web("delete-key-files", "--yes")
+    assert "deleted" in web("delete-key-files", "--yes", "--allow-no-backup")
     (web.root / "kms/sites.json").unlink()
     assert "lacks it" in web("sync", code=2)
     web.adopt(*options)

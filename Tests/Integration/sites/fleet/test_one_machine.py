@@ -297,7 +297,7 @@ def test_the_server_heals_after_the_loss_of_its_folder(reader):
     before = served(reader, WWW)
     reader.shell("rm -r /etc/nginx/kms; kmsctl nginx sync; systemctl restart nginx; kmsctl status")
     assert served(reader, WWW) == before
-    assert "delete it yourself" in reader.shell("kmsctl nginx delete-key-files --yes")
+    assert "delete it yourself" in reader.shell("kmsctl nginx delete-key-files --yes --allow-no-backup")
     assert "NGINX on this machine serves" in reader.shell(f"kmsctl site rotate {WWW}")
     assert served(reader, WWW) != before
 
