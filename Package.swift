@@ -109,7 +109,8 @@ let package = Package(
             swiftSettings: Compile.swift, linkerSettings: [.linkedLibrary(":libqrcodegen.a")]),
         .program(
             "kmsd", in: .kmsd, dependencies: Layer.server + ["CProcess", "CVersion", Layer.argumentParser],
-            swiftSettings: Compile.swift),
+            // See CProcess/dispatch_monitor.c.
+            swiftSettings: Compile.swift, linkerSettings: [.unsafeFlags(["-Xlinker", "--wrap=open"])]),
 
         // kmsctl.
         .source(
@@ -302,12 +303,13 @@ extension Target {
             swiftSettings: swiftSettings, linkerSettings: linkerSettings)
     }
 
-    static func program(_ name: String, in folder: Folder, dependencies: [Dependency], swiftSettings: [SwiftSetting])
-        -> Target
-    {
+    static func program(
+        _ name: String, in folder: Folder, dependencies: [Dependency], swiftSettings: [SwiftSetting],
+        linkerSettings: [LinkerSetting] = []
+    ) -> Target {
         .executableTarget(
             name: name, dependencies: dependencies, path: folder.path(of: name), swiftSettings: swiftSettings,
-            linkerSettings: Link.program)
+            linkerSettings: Link.program + linkerSettings)
     }
 
     static func headers(_ name: String, apt: [String], pkgConfig: String? = nil) -> Target {

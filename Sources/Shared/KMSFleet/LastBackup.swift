@@ -16,6 +16,8 @@ package struct LastBackup: Codable, Sendable {
     package var lostNames: [String]?
     /// True if an app has reached a standby, and else nil.
     package var isStandby: Bool?
+    /// True if kmsd cannot forward its audit log, and else nil.
+    package var isForwardingStalled: Bool?
     /// What `KMSRules` says about the keys of a user.
     package var allFindings: [Finding]?
 
@@ -48,6 +50,7 @@ package struct LastBackup: Codable, Sendable {
         case hasInvalidSettings = "invalid_settings"
         case lostNames = "lost_names"
         case isStandby = "standby"
+        case isForwardingStalled = "audit_forward_stalled"
         case allFindings = "findings"
         case hasUntestedMasterKey = "untested_master_key"
         case untestedSince = "untested_since"

@@ -80,7 +80,7 @@ package struct ExportChange: Sendable {
         var event = AuditEvent(system: "kmsd allow-export \(action) \(key.name.quoted)")
         event.acctID = key.account
         event.severity = isUndo ? .info : .warning
-        return event.about(key.kid, groups: [key.group])
+        return event.about(.securityObject, key.kid, named: key.name, groups: [key.group])
     }
 
     /// The selected keys, each once.

@@ -37,6 +37,8 @@ package final class KMSCore: Sendable {
     let backups: BackupWatch
     let fleet: Fleet
     let isStandby: Locked<Bool> = Locked(false)
+    /// nil without the setting `audit.forward`.
+    let forwarder: Locked<AuditForwarder?> = Locked(nil)
     /// Tests today's settings and TLS files.
     let startRehearsal: Locked<@Sendable () async throws -> NextStart> = Locked({ .passes })
     /// For work that takes longer than a signature: key generation, password hashes, checks of imported keys. It must

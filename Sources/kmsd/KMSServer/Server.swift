@@ -60,6 +60,8 @@ package struct Server: Sendable {
         defer { core.startRehearsal.withLock { $0 = { .passes } } }
         let deletions = DeletionWatch(core: core, logger: logger)
         await deletions.start()
+        let forwarder = try settings.auditDestination.map { try AuditForwarder(to: $0, core: core, logger: logger) }
+        core.forwarder.withLock { $0 = forwarder }
         let bound = Locked<[Place: ListenAddress]>([:])
         let begin: @Sendable (Place, ListenAddress) -> Void = { place, address in
             let all = bound.withLock { bound in
@@ -88,6 +90,7 @@ package struct Server: Sendable {
             async let _ = settings.isStandby ? () : deletions.run()
             async let _ = FleetWatch(core: core).run()
             async let _ = edits.run()
+            async let _ = forwarder?.watch()
             // A standby has nothing that the primary's backups lack.
             async let _ = settings.isStandby ? () : core.backups.run(in: directory)
             try await service.run {
@@ -101,6 +104,7 @@ package struct Server: Sendable {
         await deletions.stop()
         await FleetWatch(core: core).stop()
         await core.summarizeFailedLogins(logger: logger)
+        await forwarder?.stop()
         if await !core.settleAll() {
             logger.warning("copy kmsd.sqlite only together with kmsd.sqlite-wal, which has its latest changes")
         }

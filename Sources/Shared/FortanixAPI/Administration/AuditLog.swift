@@ -7,9 +7,12 @@ package struct AuditResponse: Codable, Sendable {
     package var archivedBefore: Timestamp?
     /// The time of the oldest management record. kmsd sends it with `archivedBefore`, and for `include_routine=false`.
     package var managementSince: Timestamp?
+    /// The only groups whose records the caller can read. nil: it can read the whole log.
+    package var visibleGroups: [String]?
 
     package enum CodingKeys: String, CodingKey {
         case hits
+        case visibleGroups = "visible_groups"
         case archivedBefore = "archived_before"
         case managementSince = "management_since"
     }
@@ -32,11 +35,26 @@ package struct AuditHit: Codable, Sendable {
     }
 }
 
+/// The values of `object_type` in kmsd's audit records.
+package enum AuditObjectType: String, Sendable {
+    case securityObject = "SecurityObject"
+    case group = "Group"
+    case app = "App"
+    case user = "User"
+    case plugin = "Plugin"
+    case account = "Account"
+    case approvalRequest = "ApprovalRequest"
+}
+
 package struct AuditRecord: Codable, Sendable {
     package var actionType: String
     package var actorType: String
     package var actorID: String?
     package var objectID: String?
+    /// The names at the record's time, and an `AuditObjectType`. DSM and the records of kmsd up to 0.5.0 lack them.
+    package var actorName: String?
+    package var objectName: String?
+    package var objectType: String?
     package var acctID: String?
     package var groupIDs: [String]
     package var message: String
@@ -52,6 +70,9 @@ package struct AuditRecord: Codable, Sendable {
         case actorType = "actor_type"
         case actorID = "actor_id"
         case objectID = "object_id"
+        case actorName = "actor_name"
+        case objectName = "object_name"
+        case objectType = "object_type"
         case acctID = "acct_id"
         case groupIDs = "group_ids"
         case message, severity, outcome, time
@@ -88,6 +109,9 @@ package struct AuditRecord: Codable, Sendable {
         try container.encode(actorType, forKey: .actorType)
         try container.encode(actorID, forKey: .actorID)
         try container.encode(objectID, forKey: .objectID)
+        try container.encodeIfPresent(actorName, forKey: .actorName)
+        try container.encodeIfPresent(objectName, forKey: .objectName)
+        try container.encodeIfPresent(objectType, forKey: .objectType)
         try container.encode(acctID, forKey: .acctID)
         try container.encode(groupIDs, forKey: .groupIDs)
         try container.encode(message, forKey: .message)

@@ -8,11 +8,14 @@ extension AuditRecord {
         text.add("acct_id", acctID)
         text.add("action_type", actionType)
         text.add("actor_id", actorID)
+        if let actorName { text.add("actor_name", actorName) }
         text.add("actor_type", actorType)
         text.add("client_ip", clientIP)
         text.add("group_ids", groupIDs)
         text.add("message", message)
         text.add("object_id", objectID)
+        if let objectName { text.add("object_name", objectName) }
+        if let objectType { text.add("object_type", objectType) }
         if let outcome { text.add("outcome", outcome) }
         text.add("response_time", responseTime?.json)
         text.add("severity", severity)

@@ -90,6 +90,7 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     // kmsd.
     case kmsdStartFails = "kmsd-start-fails"
     case kmsdLosesName = "kmsd-loses-name"
+    case auditNotForwarded = "audit-not-forwarded"
     case standbyResponds = "standby-responds"
     case backupPending = "backup-pending"
     case backupMissing = "backup-missing"
@@ -198,6 +199,7 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
         case .kmsdStartFails: Row(.restart, .failure, doctor: .fails(.nginx))
         case .kmsdLosesName: Row(.restart, .failure, doctor: .warns(.tls))
         case .standbyResponds: Row(.renewal, .failure, doctor: .fails(.nginx))
+        case .auditNotForwarded: Row(.backup, .failure, doctor: .warns(.backup))
         case .backupPending: Row(.backup, .warning)
         case .backupMissing: Row(.backup, .failure, doctor: .warns(.backup))
         case .masterKeyUntested, .backupOnDataDisk: Row(.backup, .warning, doctor: .warns(.backup))

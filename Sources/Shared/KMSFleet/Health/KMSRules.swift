@@ -10,7 +10,7 @@ package enum KMSRules {
 
     package static func findings(_ state: LastBackup, keys: [Key], at now: Int64) -> [Finding] {
         guard state.isStandby == true else {
-            return nextStart(state) + provenBackup(state, keys: keys, at: now)
+            return nextStart(state) + provenBackup(state, keys: keys, at: now) + forwarding(state)
         }
         return nextStart(state) + [
             Finding(
@@ -18,6 +18,12 @@ package enum KMSRules {
                 remedy: "Start the primary. If this is the primary, remove its setting standby, and restart it."),
             .unknown(.backup, "a standby does not know the primary's backups"),
         ]
+    }
+
+    private static func forwarding(_ state: LastBackup) -> [Finding] {
+        guard state.isForwardingStalled == true else { return [] }
+        let remedy = "Fix the target of kmsd's setting audit.forward. kmsd's journal has the cause."
+        return [Finding(.auditNotForwarded, "kmsd cannot forward its audit log", remedy: remedy)]
     }
 
     private static func nextStart(_ state: LastBackup) -> [Finding] {

@@ -36,9 +36,9 @@ package struct AuditPages {
         return try client.get(path, doing: "reading the audit log", as: AuditResponse.self).hits
     }
 
-    /// A response that says how far back the log reaches; nil if the request fails.
-    package static func reach(_ client: AdminClient) -> AuditResponse? {
-        try? client.get("/sys/v1/logs?size=1", doing: "reading the audit log", as: AuditResponse.self)
+    /// A response that says how far back the log reaches, and which part of it the caller can read.
+    package static func reach(_ client: AdminClient) throws -> AuditResponse {
+        try client.get("/sys/v1/logs?size=1", doing: "reading the audit log", as: AuditResponse.self)
     }
 
     /// Whether this kmsd can leave routine entries out. Earlier releases would ignore the parameter.

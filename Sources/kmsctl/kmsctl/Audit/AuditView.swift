@@ -14,6 +14,7 @@ struct AuditView: Encodable {
     var actor_id: String?
     var actor: String?
     var object_id: String?
+    var object_type: String?
     var object: String?
     var group_ids: [String]
     var message: String
@@ -32,6 +33,7 @@ struct AuditView: Encodable {
         actor_id = hit.source.actorID
         actor = names[hit.source.actorID]
         object_id = hit.source.objectID
+        object_type = hit.source.objectType
         object = names[hit.source.objectID]
         group_ids = hit.source.groupIDs
         message = hit.source.message

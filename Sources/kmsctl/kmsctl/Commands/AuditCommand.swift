@@ -13,8 +13,8 @@ struct AuditCommand: ParsableCommand {
                 By default, shows the 50 newest matching entries and the number of older ones. With --json, prints all \
                 matching entries, one JSON object per line, unless --limit is set.
 
-                --summary counts all matching entries by user or app and client address. For example, to see who used \
-                a key in the last week:
+                --summary counts all matching entries by user or app and client address. It fails if a part of the \
+                period is archived. For example, to see who used a key in the last week:
 
                   kmsctl audit --object www-example-com --since 7d --summary
 
@@ -69,12 +69,13 @@ struct AuditCommand: ParsableCommand {
         do {
             filters = try self.filters(client)
         } catch {
-            archivesNote(client).map(Output.note)
+            if (error as? CommandFailure)?.code == .notFound { try? noteOmissions(coverage(client)) }
             throw error
         }
         let filter = filters.first ?? AuditFilter()
         let names = AuditNames()
         if follow {
+            try coverage(client).permissionNote.map(Output.note)
             return try AuditFollower(options: options, filter: filter, limit: count).run(client, names)
         }
         let pages = AuditPages(client: client, filter: filter)
@@ -83,19 +84,21 @@ struct AuditCommand: ParsableCommand {
             return AuditView(hit, names: names)
         }
         if summary {
+            try coverage(client).requireComplete(isOfOneObject: object != nil)
             var summary = AuditSummary()
             for filter in filters {
                 try AuditPages(client: client, filter: filter).forEachNewestFirst { summary.add(named($0)) }
             }
-            let archives = archivesNote(client)
-            archives.map(Output.note)
+            // kmsd may have archived entries meanwhile.
+            let coverage = try coverage(client)
+            try coverage.requireComplete(isOfOneObject: object != nil)
+            noteOmissions(coverage)
             guard !options.json else { return try summary.all.forEach { try Output.line($0) } }
-            return Output.print(summary.text(empty: noEntry(hasArchives: archives != nil)))
+            return Output.print(summary.text(empty: noEntry(coverage)))
         }
         if options.json {
             try pages.forEach(newest: count) { try Output.line(named($0)) }
-            archivesNote(client).map(Output.note)
-            return
+            return noteOmissions(try coverage(client))
         }
         var ids: [String] = []
         var table = Table("TIME", "OUTCOME", "ACTOR", "MESSAGE", "OBJECT", "CLIENT", "MS")
@@ -106,32 +109,24 @@ struct AuditCommand: ParsableCommand {
                 view.time, view.outcome, view.actor ?? view.actor_type, view.message, view.object, view.client_ip,
                 view.milliseconds)
         }
-        let archives = archivesNote(client)
-        Output.print(table.text(empty: noEntry(hasArchives: archives != nil)))
+        let coverage = try coverage(client)
+        Output.print(table.text(empty: noEntry(coverage)))
         if ids.count == count, let oldest = ids.first, let left = try pages.countOlder(than: oldest) {
             Output.note("\(left) older entries are not shown; --limit shows more of them, --summary counts all")
         }
-        archives.map(Output.note)
+        noteOmissions(coverage)
     }
 
-    /// What no answer of the KMS has; nil: no entry of the time that is asked for is in an archive.
-    private func archivesNote(_ client: AdminClient) -> String? {
-        guard let reach = AuditPages.reach(client), let start = reach.archivedBefore else { return nil }
-        let oldestShown: Timestamp = noRoutine ? reach.managementSince ?? start : start
-        guard since.map({ $0.seconds < oldestShown.seconds }) ?? true else { return nil }
-        let search: String = "search them on the KMS host: zgrep -h ID DIR/audit-archive/*.gz"
-        guard let management = reach.managementSince else {
-            return "entries before \(start.rfc3339) are in the archives of the KMS and not shown here; \(search)"
-        }
-        let both: String =
-            "management entries reach back to \(management.rfc3339), and routine entries to \(start.rfc3339)"
-        guard !noRoutine else { return both }
-        return both
-            + ". Older routine entries are in the archives of the KMS, unless retention has deleted them; \(search)"
+    private func coverage(_ client: AdminClient) throws -> AuditCoverage { try AuditCoverage(since: since?.seconds, client) }
+
+    private func noteOmissions(_ coverage: AuditCoverage) {
+        coverage.archivesNote(omitsRoutine: noRoutine).map(Output.note)
+        coverage.permissionNote.map(Output.note)
     }
 
-    private func noEntry(hasArchives: Bool) -> String {
-        "The audit log has no such entry\(hasArchives && !noRoutine ? " outside its archives" : "")."
+    private func noEntry(_ coverage: AuditCoverage) -> String {
+        let hasArchives: Bool = !noRoutine && coverage.archivesNote(omitsRoutine: false) != nil
+        return "The audit log has no such entry\(hasArchives ? " outside its archives" : "")."
     }
 
     /// nil: all.
@@ -170,14 +165,11 @@ struct AuditCommand: ParsableCommand {
 
     /// The object's ID, and then those of its earlier versions if the name is that of the whole key.
     private func objectIDs(_ name: String, _ client: AdminClient) throws -> [String] {
-        var earlier: [String] = []
         do {
-            let id = try id(name, .key, client) {
+            return try ids(name, .securityObject, client) {
                 let key = try client.key(name)
-                if key.originalName == name { earlier = try client.otherVersionIDs(of: key) }
-                return key.kid ?? name
+                return [key.kid ?? name] + (key.originalName == name ? try client.otherVersionIDs(of: key) : [])
             }
-            return [id] + earlier
         } catch let failure as CommandFailure where failure.code == .notFound {
             let sites = NameLookup(for: .read, options).sites(withDomain: name)
             guard let key = try NameLookup.only(sites, named: name)?.key, key != name else { throw failure }
@@ -186,31 +178,30 @@ struct AuditCommand: ParsableCommand {
     }
 
     private func appID(_ nameOrID: String, _ client: AdminClient) throws -> String {
-        try id(nameOrID, .app, client) { try client.app(nameOrID).appID }
+        try ids(nameOrID, .app, client) { [try client.app(nameOrID).appID] }.first ?? nameOrID
     }
 
-    /// What `find` finds; else the argument itself if it is an id, or the id of what had this name and is deleted.
-    private func id(
-        _ nameOrID: String, _ kind: DeletedObject.Kind, _ client: AdminClient, _ find: () throws -> String
-    ) throws -> String {
+    /// What `find` finds; else the argument itself if it is an id, or the id of what last had this name.
+    private func ids(
+        _ nameOrID: String, _ type: AuditObjectType, _ client: AdminClient, _ find: () throws -> [String]
+    ) throws -> [String] {
         let living = Result { try find() }
         if nameOrID.utf8.count == 36, nameOrID.allSatisfy({ $0.isHexDigit || $0 == "-" }) {
-            return (try? living.get()) ?? nameOrID.lowercased()
+            return (try? living.get()) ?? [nameOrID.lowercased()]
         }
         if case .failure(let error) = living, (error as? CommandFailure)?.code != .notFound { throw error }
         let known = try? living.get()
         // Whoever means what is there is only told of others that were deleted lately.
         let pages = known == nil ? .max : 5
-        let deleted = try DeletedObject.all(kind, named: nameOrID, since: since?.seconds, pages: pages, client).map(
-            \.id)
-        let id = try known ?? deleted.first ?? living.get()
-        let others = deleted.filter { $0 != id }
+        let former = try AuditNames.ids(of: type, named: nameOrID, since: since?.seconds, pages: pages, client)
+        let ids = try known ?? former.first.map { [$0] } ?? living.get()
+        let others = former.filter { !ids.contains($0) }
         if !others.isEmpty {
             Output.note(
-                "\"\(nameOrID)\" was also the name of a deleted object. To see its entries, use the ID: "
+                "\"\(nameOrID)\" was also the name of a deleted or renamed object. To see its entries, use the ID: "
                     + others.joined(separator: ", "))
         }
-        return id
+        return ids
     }
 }
 

@@ -65,7 +65,7 @@ struct ApprovalDesk: Sendable {
         let subject = [part, "\(record.method) \(path)"].compactMap { $0 }.joined(separator: " ")
         return AuditEvent(
             .administrative, verb.message(by: principal, subject), by: principal, context
-        ).about(record.id, groups: record.groups)
+        ).about(.approvalRequest, record.id, named: nil, groups: record.groups)
     }
 }
 

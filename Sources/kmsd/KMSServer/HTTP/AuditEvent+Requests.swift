@@ -1,3 +1,4 @@
+internal import FortanixAPI
 package import KMSStore
 
 // Audit events that describe a request.
@@ -28,8 +29,20 @@ extension AuditEvent {
             AuditVerb.refused.message(by: principal, "\(route)\(object): \(error.message)"),
             by: principal, context)
         objectID = error.subject?.id ?? (context.parameters.get("kid") ?? context.parameters.get("id"))?.lowercased()
-        groupIDs = error.subject?.groups ?? []
+        if let subject = error.subject {
+            (objectType, objectName, groupIDs) = (.securityObject, subject.name, subject.groups)
+        } else if objectID != nil {
+            objectType = Self.collections.first { route.contains($0.path) }?.type
+        }
         severity = .warning
         outcome = .refusal
+    }
+
+    private static var collections: [(path: String, type: AuditObjectType)] {
+        [
+            (" /crypto/", .securityObject), (" /sys/v1/groups/", .group), (" /sys/v1/apps/", .app),
+            (" /sys/v1/users/", .user), (" /sys/v1/plugins/", .plugin), (" /sys/v1/accounts/", .account),
+            (" /sys/v1/approval_requests/", .approvalRequest),
+        ]
     }
 }

@@ -43,6 +43,7 @@ final class BackupWatch: Sendable {
                 var written: String?
                 let start = ContinuousClock.now
                 let isDone = attempt("the backup has failed") {
+                    try FileLimit.requireSpareDescriptors()
                     written = try schedule.run { logger.warning("deleted a backup to free up space", metadata: ["file": "\($0)"]) }
                 }
                 if let written { logger.info("backed up", metadata: ["file": "\(written)"]) }
@@ -56,7 +57,7 @@ final class BackupWatch: Sendable {
     @discardableResult
     private func attempt(_ failure: String, _ body: () throws -> Void) -> Bool {
         var reason: String?
-        do { try body() } catch { reason = "\(error)" }
+        do { try body() } catch { reason = (error as? KMSError)?.message ?? "\(error)" }
         let before = lastComplaints.withLock { complaints in
             defer { complaints[failure] = reason }
             return complaints[failure]

@@ -1,10 +1,34 @@
 internal import Glibc
+internal import KMSStore
 internal import Logging
+internal import NIOCore
 
 /// Each connection is an open file, and the usual soft limit of 1024 is soon reached.
 enum FileLimit {
-    /// Files beside connections: database, sockets, /dev/urandom.
-    private static var others: Int { 64 }
+    /// Files beside connections: the database's, a backup's, the listeners, and three for each event loop.
+    private static var others: Int { 64 + 3 * System.coreCount }
+
+    /// Guards checks that read files, and that would take a file that they cannot open for missing or damaged.
+    static func requireSpareDescriptors() throws(KMSError) {
+        var probes: [CInt] = []
+        defer { for probe in probes { close(probe) } }
+        for _ in 0..<4 {
+            let probe: CInt = open("/dev/null", O_RDONLY | O_CLOEXEC)
+            if probe >= 0 {
+                probes.append(probe)
+            } else if errno == EMFILE || errno == ENFILE {
+                throw KMSError(.serviceUnavailable, "kmsd is out of file descriptors; raise its open file limit (LimitNOFILE, ulimit -n)")
+            }
+        }
+    }
+
+    /// Discards the result of such a check if descriptors were short before or after it.
+    static func withSpareDescriptors<Value>(_ check: () throws -> Value) throws -> Value {
+        try requireSpareDescriptors()
+        let value: Value = try check()
+        try requireSpareDescriptors()
+        return value
+    }
 
     /// Raises the soft limit to the hard one and lowers the number of connections to what that allows: a connection that
     /// is refused is better than one that nobody accepts.

@@ -6,6 +6,8 @@ internal import Logging
 package struct Setting: Sendable {
     package enum Kind: Sendable, Equatable {
         case text
+        /// A path, or this word.
+        case pathOr(String)
         case flag
         /// An integer within these bounds.
         case number(ClosedRange<Int>)
@@ -20,6 +22,7 @@ package struct Setting: Sendable {
         package var name: String {
             switch self {
             case .text: "a non-empty string"
+            case .pathOr(let word): "a file's path, or \(word)"
             case .flag: "true or false"
             case .number(let range): "an integer from \(range.lowerBound) to \(range.upperBound)"
             case .choice(let words): "one of " + words.joined(separator: ", ")
@@ -63,6 +66,7 @@ package struct Setting: Sendable {
             choice("log.level", logLevels, \.logLevel).reloaded,
             choice("log.format", ["text", "json"], \.logFormat),
             flag("audit.flush", false) { $0.flushAudit = $1 ? .each : .soon },
+            text("audit.forward", .pathOr(AuditDestination.journalWord)) { $0.auditDestination = AuditDestination($1) },
             number("audit.keep_days", 1...36_500, \.retention.keepDays).reloaded,
             number("audit.database_megabytes", 64...1_000_000_000, \.retention.databaseMegabytes).reloaded,
             number("audit.archive_days", 1...36_500, \.retention.archiveDays).reloaded,

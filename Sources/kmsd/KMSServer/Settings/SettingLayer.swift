@@ -71,7 +71,7 @@ struct SettingLayer {
         let key = ConfigKey(setting.name)
         let wrong = SettingError("\(origin): \(setting.name) must be \(setting.kind.name)")
         switch setting.kind {
-        case .text:
+        case .text, .pathOr:
             guard let text = reader.string(forKey: key), !text.isEmpty else { throw wrong }
         case .flag:
             guard reader.bool(forKey: key) != nil else { throw wrong }

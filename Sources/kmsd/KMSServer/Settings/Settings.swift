@@ -20,6 +20,7 @@ package struct Settings: Sendable {
     package var logLevel = Logger.Level.info
     package var logFormat = LogFormat.text
     package var flushAudit = AuditLog.Flush.soon
+    package var auditDestination: AuditDestination?
     package var retention = AuditRetention()
     package var limits = Limits()
     package var metrics = MetricsSettings()
@@ -123,7 +124,7 @@ package struct Settings: Sendable {
     private static func shown(_ setting: Setting, in reader: ConfigReader) -> String? {
         let key = ConfigKey(setting.name)
         switch setting.kind {
-        case .text, .choice, .loopback: return reader.string(forKey: key).map(quoted)
+        case .text, .pathOr, .choice, .loopback: return reader.string(forKey: key).map(quoted)
         case .flag: return reader.bool(forKey: key).map { "\($0)" }
         case .number: return reader.int(forKey: key).map { "\($0)" }
         case .addresses, .names:

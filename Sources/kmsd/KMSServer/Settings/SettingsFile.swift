@@ -66,6 +66,7 @@ struct SettingsFile {
     ) throws(SettingError) -> ConfigContent {
         switch (setting.kind, entry.value) {
         case (.text, .text(let text)): return .string(absolute(text))
+        case (.pathOr(let word), .text(let text)): return .string(text == word ? text : absolute(text))
         case (.choice, .text(let text)), (.loopback, .text(let text)): return .string(text)
         case (.flag, .boolean(let flag)): return .bool(flag)
         case (.number, .number(let number)): return .int(number)

@@ -24,8 +24,11 @@ package struct AuditEvent: Sendable {
     package var actionType: ActionType
     package var actorType: String
     package var actorID: String?
+    var actorName: String?
     package var acctID: String?
     package var objectID: String?
+    package var objectType: AuditObjectType?
+    package var objectName: String?
     package var groupIDs: [String] = []
     /// The object is new.
     package var isMaking = false
@@ -44,6 +47,10 @@ package struct AuditEvent: Sendable {
         self.message = message
         actorType = principal.actorType
         actorID = principal.id
+        switch principal {
+        case .app(let app): actorName = app.name
+        case .user(let user): actorName = user.email
+        }
         acctID = principal.acctID
         clientAddress = origin?.clientAddress
         started = origin?.started
@@ -59,13 +66,19 @@ package struct AuditEvent: Sendable {
     /// The event is about a security object.
     package consuming func about(_ object: Sobject) -> AuditEvent {
         objectID = object.kid
+        objectType = .securityObject
+        objectName = object.name
         groupIDs = object.groupID.map { [$0] } ?? []
         return self
     }
 
     /// The event is about something else with an id: a group, an app.
-    package consuming func about(_ id: String, groups: [String] = []) -> AuditEvent {
+    package consuming func about(
+        _ type: AuditObjectType, _ id: String, named name: String?, groups: [String] = []
+    ) -> AuditEvent {
         objectID = id
+        objectType = type
+        objectName = name
         groupIDs = groups
         return self
     }
@@ -78,7 +91,10 @@ package struct AuditEvent: Sendable {
         record.outcome = outcome.rawValue
         record.actorID = actorID
         record.acctID = acctID
+        record.actorName = actorName
         record.objectID = objectID
+        record.objectType = objectType?.rawValue
+        record.objectName = objectName
         record.groupIDs = groupIDs
         record.clientIP = clientAddress
         if let started {

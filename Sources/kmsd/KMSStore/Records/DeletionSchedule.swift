@@ -33,7 +33,7 @@ package enum DeletionSchedule {
         private func event(_ message: String) -> AuditEvent {
             var event = AuditEvent(system: message)
             event.acctID = account
-            return event.about(kid, groups: [group])
+            return event.about(.securityObject, kid, named: name, groups: [group])
         }
     }
 

@@ -12,6 +12,8 @@ package enum SettingStore {
         case keyReplacement = "master-key-replacement"
         /// The limits of the audit log that were last in force (`AuditRetention`).
         case auditLimits = "audit-limits"
+        /// The number of the last audit record that was forwarded (`AuditFeed`).
+        case auditForwarded = "audit-forwarded"
         /// The sealed key of the audit log's chain.
         case auditKey = "audit-key"
         /// The sealed key of transient keys.

@@ -68,7 +68,7 @@ struct AccountController {
             try AccountStore.insert(account, in: db)
             try UserStore.insertMember(user, in: db)
             let event = AuditEvent(.administrative, "Account \(account.name.quoted) created", by: principal, context)
-            return (account, event.about(account.acctID))
+            return (account, event.about(.account, account.acctID, named: account.name))
         }
         return try .json(created, status: .created)
     }
@@ -89,7 +89,7 @@ struct AccountController {
             let message = "Account \(account.name.quoted) updated\(changes)"
             let event = AuditEvent(.administrative, message, by: principal, context)
             let unenrolled = account.totpRequired == true ? try TOTPStore.unenrolledUsers(account: id, in: db) : []
-            return ((account, unenrolled), event.about(id))
+            return ((account, unenrolled), event.about(.account, id, named: account.name))
         }
         for user in unenrolled { core.sessions.endAll(of: .user(user)) }
         return try .json(updated)
@@ -116,7 +116,7 @@ struct AccountController {
             guard let account = try AccountStore.find(id: id, in: db) else { throw KMSError.noSuchAccount }
             try AccountStore.delete(id, in: db)
             let event = AuditEvent(.administrative, "Account \(account.name.quoted) deleted", by: principal, context)
-            return ((), event.about(id))
+            return ((), event.about(.account, id, named: account.name))
         }
         return .noContent
     }

@@ -136,7 +136,7 @@ struct AppController {
 extension AppRecord {
     func event(_ verb: String, _ context: KMSContext, _ principal: Principal) -> AuditEvent {
         AuditEvent(.administrative, "App \(name.quoted) \(verb)", by: principal, context)
-            .about(id, groups: groups.keys.sorted())
+            .about(.app, id, named: name, groups: groups.keys.sorted())
     }
 }
 

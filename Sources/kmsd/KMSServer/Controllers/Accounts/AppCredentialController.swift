@@ -55,7 +55,7 @@ struct AppCredentialController {
         if let until = app.previous?.until, until > .now { answer.previousCredential = .init(validUntil: until) }
         let message = "\(app.credential == nil ? "API key" : "Credential") of app \(app.name.quoted) read"
         let event = AuditEvent(.administrative, message, by: principal, context)
-        try await core.audit.record(event.about(app.id, groups: app.groups.keys.sorted()))
+        try await core.audit.record(event.about(.app, app.id, named: app.name, groups: app.groups.keys.sorted()))
         return try .json(CredentialResponse(standard: answer, isVoteSuspended: isVoteSuspended))
     }
 
@@ -79,7 +79,7 @@ struct AppCredentialController {
             let changes = try AuditSnapshot(app: app, in: db).changes(since: snapshot)
             let message = "API key of app \(app.name.quoted) replaced\(changes)"
             let event = AuditEvent(.administrative, message, by: principal, context)
-            return (app, event.about(app.id, groups: app.groups.keys.sorted()))
+            return (app, event.about(.app, app.id, named: app.name, groups: app.groups.keys.sorted()))
         }
         core.apps.forget(app.id)
         core.endSessions(of: app)

@@ -99,7 +99,7 @@ struct GroupController {
             try change.saveConfigurations(of: group.groupID, in: db)
             try core.guardedGroups.update(in: db)
             let event = AuditEvent(.administrative, "Group \(group.name.quoted) created", by: principal, context)
-            return (try shown(group, to: principal, in: db), event.about(group.groupID, groups: [group.groupID]))
+            return (try shown(group, to: principal, in: db), event.about(.group, group.groupID, named: group.name, groups: [group.groupID]))
         }
         return try .json(created, status: .created)
     }
@@ -132,7 +132,7 @@ struct GroupController {
             let changes = try AuditSnapshot(group, configured: .group(id), in: db).changes(since: snapshot)
             let message = "Group \(group.name.quoted) updated\(changes)"
             let event = AuditEvent(.administrative, message, by: principal, context)
-            return (try shown(group, to: principal, in: db), event.about(group.groupID, groups: [group.groupID]))
+            return (try shown(group, to: principal, in: db), event.about(.group, group.groupID, named: group.name, groups: [group.groupID]))
         }
         return try .json(updated)
     }
@@ -144,7 +144,7 @@ struct GroupController {
             try SuspendedVotes.prune(in: db)
             try core.guardedGroups.update(in: db)
             let event = AuditEvent(.administrative, "Group \(group.name.quoted) deleted", by: principal, context)
-            return ((), event.about(group.groupID, groups: [group.groupID]))
+            return ((), event.about(.group, group.groupID, named: group.name, groups: [group.groupID]))
         }
         return .noContent
     }

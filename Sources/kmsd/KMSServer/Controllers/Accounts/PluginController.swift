@@ -100,7 +100,7 @@ struct PluginController {
         _ verb: String, _ plugin: Plugin, _ context: KMSContext, _ principal: Principal
     ) -> AuditEvent {
         AuditEvent(.administrative, "Plugin \(plugin.name.quoted) \(verb)", by: principal, context)
-            .about(plugin.pluginID, groups: plugin.groups)
+            .about(.plugin, plugin.pluginID, named: plugin.name, groups: plugin.groups)
     }
 
     private func plugin(_ context: KMSContext, _ principal: Principal) async throws -> Plugin {
@@ -125,7 +125,7 @@ struct PluginController {
         try await core.change { db in
             try PluginStore.setLastRun(plugin.pluginID, .now, in: db)
             let event = AuditEvent(.runPlugin, message, by: principal, context)
-            return ((), event.about(plugin.pluginID, groups: groups))
+            return ((), event.about(.plugin, plugin.pluginID, named: plugin.name, groups: groups))
         }
         guard let value = outcome.value else { return Response(status: .ok) }
         return try .json(value)

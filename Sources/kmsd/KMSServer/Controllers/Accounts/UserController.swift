@@ -217,7 +217,7 @@ struct UserController {
         _ verb: String, _ user: UserRecord, _ context: KMSContext, _ principal: Principal
     ) -> AuditEvent {
         AuditEvent(.administrative, "User \(user.email.quoted) \(verb)", by: principal, context)
-            .about(user.id, groups: user.groups.keys.sorted())
+            .about(.user, user.id, named: user.email, groups: user.groups.keys.sorted())
     }
 }
 

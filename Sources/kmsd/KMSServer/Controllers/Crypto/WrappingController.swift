@@ -48,7 +48,7 @@ struct WrappingController {
         let message = AuditVerb.wrapped.message(
             by: principal, "\(subject.quotedLabel) with \(key.quotedLabel)", detail: how)
         var event = AuditEvent(.cryptoOperation, message, by: principal, context).about(subject)
-        event.objectID = subject.kid ?? key.kid
+        if subject.kid == nil { (event.objectID, event.objectName) = (key.kid, key.name) }
         // The object's own group comes first.
         if let group = key.groupID, !event.groupIDs.contains(group) { event.groupIDs.append(group) }
         if subject.kid != nil, subject.kid != key.kid {

@@ -1,4 +1,5 @@
 internal import FortanixAPI
+internal import FoundationEssentials
 internal import GRDB
 internal import Hummingbird
 internal import KMSModel
@@ -12,7 +13,7 @@ struct LogController {
         routes.on(.get, "/sys/v1/logs") { request, _, principal in
             let filter = try filter(Query(request), principal)
             try await core.audit.settle()
-            let end: String = try await core.logs.read { db in try reach(of: filter, in: db) }
+            let end: String = try await core.logs.read { db in try scope(of: filter) + reach(of: filter, in: db) }
             return try await .list(from: filter, in: ListFrame(begin: "{\"hits\":[", end: "]\(end)}")) { filter in
                 try await core.logs.read { db in try part(filter, in: db) }
             }
@@ -22,6 +23,12 @@ struct LogController {
             try await core.audit.settle()
             return try .json(try await core.logs.read { db in try AuditTotals(filter, in: db) })
         }
+    }
+
+    /// The field that tells a caller that it sees only a part of the log.
+    private func scope(of filter: AuditStore.Filter) throws -> String {
+        guard let groups = filter.groups else { return "" }
+        return ",\"visible_groups\":" + String(decoding: try JSONEncoder().encode(groups), as: UTF8.self)
     }
 
     /// The fields that say how far back each kind of record can be searched. A complete log needs none.

@@ -18,6 +18,7 @@ struct SystemController {
         let startFiles = StartFiles(core.directory)
         // A web server's app asks before it deletes a key file.
         routes.on(.get, "/sys/v1/backup") { _, _, principal in
+            try FileLimit.requireSpareDescriptors()
             let status = BackupStatus.current(in: core.directory)
             var backup = LastBackup(
                 startedAt: status.lastSuccess > 0 ? Timestamp(seconds: status.lastSuccess) : nil, hasFailed: status.hasFailed,
@@ -33,6 +34,8 @@ struct SystemController {
             case .fails: backup.hasInvalidSettings = true
             case .losesNames(let names): backup.lostNames = names
             }
+            try FileLimit.requireSpareDescriptors()
+            if core.forwarder.withLock({ $0 })?.status.stall != nil { backup.isForwardingStalled = true }
             guard case .user = principal else {
                 // A user logs in to a standby on purpose.
                 if core.isStandby.withLock({ $0 }) { backup.isStandby = true }
