@@ -81,6 +81,7 @@ paths:
                   started_at: { $ref: '#/components/schemas/Time' }
                   failed: { type: boolean, description: Present if the latest attempt has failed }
                   invalid_settings: { type: boolean, description: kmsd's next start would refuse its settings or TLS files }
+                  audit_forward_stalled: { type: boolean, description: 'True if the target of audit.forward has accepted nothing for 10 seconds, and otherwise absent' }
                   lost_names: { type: array, items: { type: string }, description: The names that kmsd's TLS certificate would lose at the next start }
                   untested_master_key: { type: boolean, description: No backup has been tested with a copy of the current master key }
                   untested_since: { $ref: '#/components/schemas/Time' }
@@ -2933,6 +2934,7 @@ components:
             type: object
             required: [_id, _source]
             properties: { _id: { type: string }, _source: { $ref: '#/components/schemas/AuditRecord' } }
+        visible_groups: { type: array, items: { type: string }, description: 'The only groups whose records the caller can read, which excludes all logins. Absent if it can read the whole log.' }
         archived_before: { allOf: [ { $ref: '#/components/schemas/Time' } ], description: Older routine records are archived. Absent if nothing is archived. }
         management_since: { allOf: [ { $ref: '#/components/schemas/Time' } ], description: 'The time of the oldest management record. Present with archived_before, or if include_routine is false.' }
     AuditTotals:
@@ -2958,7 +2960,10 @@ components:
         action_type: { type: string }
         actor_type: { type: string }
         actor_id: { type: string, nullable: true }
+        actor_name: { type: string, description: "The app's name or the user's email at that time. Absent for kmsd itself and for failed logins." }
         object_id: { type: string, nullable: true }
+        object_type: { type: string, enum: [SecurityObject, Group, App, User, Plugin, Account, ApprovalRequest], description: 'Like the names, absent in records of kmsd 0.5.0 and earlier' }
+        object_name: { type: string, description: "The object's name at that time, if it has one and kmsd found it" }
         acct_id: { type: string, nullable: true }
         group_ids: { type: array, items: { type: string } }
         message: { type: string }

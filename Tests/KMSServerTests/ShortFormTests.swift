@@ -18,6 +18,7 @@ struct ShortFormTests {
         try compare(record)
         record.actorID = text
         record.objectID = text
+        (record.actorName, record.objectName, record.objectType) = (text, text, text)
         record.acctID = text
         record.groupIDs = [text, "second"]
         record.clientIP = "::1"

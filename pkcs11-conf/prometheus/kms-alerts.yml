@@ -75,6 +75,19 @@ groups:
           severity: warning
         annotations:
           summary: The disk of kmsd on {{ $labels.instance }} is over 90% full. Archive the audit log.
+      - alert: KmsdAuditNotForwarded
+        expr: kmsd_audit_forward_stalled == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: kmsd on {{ $labels.instance }} cannot forward its audit log. Run journalctl -u kmsd.
+      - alert: KmsdAuditGap
+        expr: kmsd_audit_forward_lost_records_total > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: The forwarded audit log of kmsd on {{ $labels.instance }} has a gap. Run journalctl -u kmsd.
       - alert: KmsdBackupFailed
         expr: kmsd_backup_failed == 1
         labels:

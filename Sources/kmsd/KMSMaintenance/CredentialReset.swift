@@ -51,7 +51,9 @@ package struct CredentialReset: Sendable {
                 for member in memberships {
                     var event = AuditEvent(system: "The \(credential) of user \(member.email.quoted) was reset")
                     event.acctID = member.acctID
-                    try store.keys.chain.append([event.about(.user, member.id, named: member.email, groups: member.groups.keys.sorted())], in: db)
+                    try store.keys.chain.append(
+                        [event.about(.user, member.id, named: member.email, groups: member.groups.keys.sorted())],
+                        in: db)
                 }
                 return memberships
             }

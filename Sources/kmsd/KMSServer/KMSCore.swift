@@ -51,7 +51,8 @@ package final class KMSCore: Sendable {
         throttleClock: @escaping @Sendable () -> ContinuousClock.Instant = { ContinuousClock.now }
     ) throws {
         pool = store.pool
-        logs = LogReaders(try KMSDatabase.readers(pool.path, most: LogReaders.most, rows: store.keys.rows), limit: logSearchLimit)
+        logs = LogReaders(
+            try KMSDatabase.readers(pool.path, most: LogReaders.most, rows: store.keys.rows), limit: logSearchLimit)
         pulse = try KMSDatabase.openForReading(pool.path)
         engine = store.keys.engine
         transientKeys = store.keys.transientKeys
@@ -164,7 +165,8 @@ extension KMSCore {
         limits: Limits = Limits(), as role: DataStore.Role = .primary, logger: Logger
     ) async throws -> KMSCore {
         try KMSCore(
-            store: try DataStore.open(directory, masterKey: source, as: role) { logger.notice("\($0)") }, flushAudit: flushAudit,
+            store: try DataStore.open(directory, masterKey: source, as: role) { logger.notice("\($0)") },
+            flushAudit: flushAudit,
             limits: limits, logger: logger)
     }
 }

@@ -18,12 +18,16 @@ def test_older_entries_are_mentioned(admin, kms, name):
     admin.done("app", "delete", name, "--yes")
     assert NOTE not in admin.done("audit", "--object", name, "--summary").err
     archive_log(kms)
-    for options in (["--summary"], ["--json"], [], ["--limit", "1"]):
+    for options in (["--json"], [], ["--limit", "1"]):
         outcome = admin.done("audit", "--object", name, "--since", "7d", *options)
         assert NOTE in outcome.err and kms.admin in outcome.out
+    assert "no such entry outside its archives." in admin.done("audit", "--severity", "critical").out
     for options in (["--summary"], []):
-        assert "no such entry outside its archives." in admin.done("audit", "--severity", "critical", *options).out
         assert "no such entry." in admin.done("audit", "--since", "2999-01-01", *options).out
+    for options in ([], ["--since", "7d"], ["--since", "7d", "--json", "--no-routine"]):
+        partial = admin("audit", "--object", name, "--summary", *options)
+        assert partial.code == 1 and "the summary would be incomplete" in partial.err and kms.admin not in partial.out
+    admin.done("audit", "--object", name, "--summary", "--since", re.search(r"--since (\S+Z)", partial.err)[1])
     assert NOTE in admin.done("audit", "--app", name).err
     gone = admin("audit", "--app", f"{name}-never")
     assert gone.code == 5 and NOTE in gone.err

@@ -170,6 +170,16 @@ def test_summary(own_kms, key):
     assert own_kms.run_kmsctl("audit", "--summary", "--limit", "3", check=False).returncode == 64
 
 
+def test_a_reader_of_one_group_is_told_what_it_lacks(own_kms, key):
+    file = own_kms.directory / "reader's key"
+    own_kms.run_kmsctl("app", "create", "reader", "--group", f"{own_kms.group}=AUDIT")
+    own_kms.run_kmsctl("app", "show-key", "reader", "--output", file)
+    for options in ([], ["--json"], ["--summary", "--object", "a key"]):
+        assert b"omit all logins" in own_kms.run_kmsctl("audit", "--api-key-file", file, *options).stderr
+    partial = own_kms.run_kmsctl("audit", "--api-key-file", file, "--summary", check=False)
+    assert (partial.returncode, partial.stdout) == (1, b"") and b"Add --object" in partial.stderr
+
+
 def test_deleted_apps_and_keys_have_names(own_kms):
     file = own_kms.directory / "leaver's key"
     for _ in range(2):
@@ -180,7 +190,7 @@ def test_deleted_apps_and_keys_have_names(own_kms):
         own_kms.run_kmsctl("app", "delete", 'the "leaver"', "--yes")
     result = own_kms.run_kmsctl("audit", "--app", 'the "leaver"', "--json")
     # One of two that had this name; the other one is said.
-    assert b"was also the name of a deleted object" in result.stderr
+    assert b"was also the name of a deleted or renamed object" in result.stderr
     entries = lines(result)
     assert {entry["actor"] for entry in entries} == {'the "leaver"'}
     assert {entry.get("object") for entry in entries} >= {"their key"}

@@ -5,6 +5,7 @@ import time
 
 import pytest
 
+from pages import page_file
 from processes import clean_environment, wait_until
 from systemd_machine import SystemdMachine
 
@@ -177,3 +178,30 @@ def test_backups(machine):
     seconds = int(machine("date", "--date", following, "+%s").stdout) - time.time()
     assert 0 < seconds < 25.5 * 3600
     machine.systemctl("stop", "kmsd-backup.timer")
+
+
+def test_the_audit_log_reaches_the_manuals_targets(machine):
+    """In the unit's sandbox, with the manual's setting and its rules for logrotate."""
+    section = page_file("kmsd.md").read_text().partition("### Forward to a SIEM")[2]
+    setting, rules = re.findall(r"^```\w*\n(.*?)^```", section, re.MULTILINE | re.DOTALL)[:2]
+    file = "/var/log/kmsd/audit.jsonl"
+
+    def has_failed_login(*reader: str) -> bool:
+        return b'"message":"Login failed' in machine(*reader, check=False).stdout
+
+    def fail_login(name: str):
+        url = "https://localhost:8443/sys/v1/session/auth"
+        machine("curl", "--silent", "--cacert", f"{DATA}/ca.pem", "--user", f"{name}@localhost:wrong", "--data", "", url)
+
+    machine.write(CONFIGURATION, setting)
+    machine.write("/etc/logrotate.d/kmsd", rules)
+    machine.systemctl("start", UNIT)
+    wait_until(lambda: b'"sequence":1,' in machine("cat", file, check=False).stdout, "the first record")
+    machine("logrotate", "--force", "--state", "/run/logrotate.state", "/etc/logrotate.d/kmsd")
+    fail_login("first")
+    wait_until(lambda: has_failed_login("cat", file), "the record in the new file")
+    assert machine("stat", "--format=%G %a", file, f"{file}.1").stdout == b"kmsd 640\n" * 2
+    machine.write(CONFIGURATION, setting.replace(file, "journal"))
+    machine.systemctl("restart", UNIT)
+    fail_login("second")
+    wait_until(lambda: has_failed_login("journalctl", "-t", "kmsd-audit", "-o", "cat"), "the record in the journal")

@@ -235,7 +235,9 @@ struct AuditSearchTests {
         try await TestKMS.run { kms in
             let values = try await kms.core.pool.write { db in
                 try kms.core.chain.append(
-                    Array(repeating: AuditEvent(system: "any").about(.securityObject, "a\0b", named: nil), count: 2_100), in: db)
+                    Array(
+                        repeating: AuditEvent(system: "any").about(.securityObject, "a\0b", named: nil), count: 2_100),
+                    in: db)
                 return try String.fetchAll(
                     db, sql: "SELECT hex(value) FROM audit_trait WHERE name = 'object' AND length(value) < 9")
             }

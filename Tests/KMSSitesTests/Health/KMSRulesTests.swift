@@ -20,6 +20,7 @@ struct KMSRulesTests {
             Fact(.kmsdStartFails, .restart, .failure) { $0.state = state(lostFiles: ["master.key"]) },
             Fact(.kmsdStartFails, .restart, .failure) { $0.state.hasInvalidSettings = true },
             Fact(.kmsdLosesName, .restart, .failure) { $0.state.lostNames = ["kms.example.com"] },
+            Fact(.auditNotForwarded, .backup, .failure) { $0.state.isForwardingStalled = true },
             Fact(.standbyResponds, .renewal, .failure) { $0.state.isStandby = true },
             Fact(.masterKeyUntested, .backup, .warning) { $0.state.hasUntestedMasterKey = true },
             Fact(.backupFailed, .backup, .failure) { $0.state = state(hasFailed: true) },

@@ -65,12 +65,14 @@ package enum KMSRules {
             Copy /var/lib/kmsd-backup to another disk or machine regularly, and test that copy: \
             `kmsd test-backup --master-key-file KEY-COPY FOLDER`.
             """
-        return [Finding(.backupOnDataDisk, "no backup is known that would survive kmsd's disk", remedy: remedy)] + problems
+        return [Finding(.backupOnDataDisk, "no backup is known that would survive kmsd's disk", remedy: remedy)]
+            + problems
     }
 
     private static func backup(_ state: LastBackup, keys: [Key], at now: Int64) -> [Finding] {
         guard state.failed != true else {
-            let remedy = "Run \(state.instruction). \(state.isSnapshot ? "The unit's" : "kmsd's") journal has the cause."
+            let remedy =
+                "Run \(state.instruction). \(state.isSnapshot ? "The unit's" : "kmsd's") journal has the cause."
             return [Finding(.backupFailed, "the last backup has failed", remedy: remedy)]
         }
         var missing = keys

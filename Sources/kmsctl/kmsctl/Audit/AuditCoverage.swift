@@ -30,9 +30,11 @@ struct AuditCoverage {
         guard let management = reach.managementSince else {
             return "entries before \(start.rfc3339) are in the archives of the KMS and not shown here; \(Self.search)"
         }
-        let both: String = "management entries reach back to \(management.rfc3339), and routine entries to \(start.rfc3339)"
+        let both: String =
+            "management entries reach back to \(management.rfc3339), and routine entries to \(start.rfc3339)"
         guard !omitsRoutine else { return both }
-        return both + ". Older routine entries are in the archives of the KMS, unless retention has deleted them; \(Self.search)"
+        return both
+            + ". Older routine entries are in the archives of the KMS, unless retention has deleted them; \(Self.search)"
     }
 
     /// - Parameter isOfOneObject: an object's entries belong to its group, so that group's permission is enough.
@@ -46,7 +48,8 @@ struct AuditCoverage {
         guard let start = reach.archivedBefore, since ?? .min <= start.seconds else { return }
         throw CommandFailure(
             .refused, "the summary would be incomplete: entries up to \(start.rfc3339) were archived",
-            remedy: "Use --since \(Timestamp(seconds: start.seconds + 1).rfc3339). Without --summary, kmsctl lists older "
+            remedy:
+                "Use --since \(Timestamp(seconds: start.seconds + 1).rfc3339). Without --summary, kmsctl lists older "
                 + "management entries. For older routine entries, \(Self.search)")
     }
 }

@@ -63,7 +63,9 @@ struct AuditFollower {
     /// kmsd archives its oldest entries, so only a follower that has fallen behind can miss some.
     private func noteArchiving(since lastPoll: Timestamp, _ client: AdminClient) {
         let isBehind: Bool = Timestamp.now.seconds - lastPoll.seconds > 2 * Int64(Self.pause)
-        guard isBehind, let archived = try? AuditPages.reach(client).archivedBefore, archived >= lastPoll else { return }
+        guard isBehind, let archived = try? AuditPages.reach(client).archivedBefore, archived >= lastPoll else {
+            return
+        }
         Output.note("routine entries before \(archived.rfc3339) were archived meanwhile, and may be missing here")
     }
 

@@ -17,7 +17,9 @@ final class AuditNames {
 
     /// Today's name takes precedence, because other commands accept it.
     private func learn(_ id: String, in lists: [ObjectList], recorded: String?, _ client: AdminClient) {
-        if names[id] == nil { names[id] = currentName(of: id, in: lists, client) ?? Self.lastName(of: id, client) ?? id }
+        if names[id] == nil {
+            names[id] = currentName(of: id, in: lists, client) ?? Self.lastName(of: id, client) ?? id
+        }
         if names[id] == id, let recorded { names[id] = recorded }
     }
 
@@ -69,7 +71,9 @@ final class AuditNames {
         var found: [String] = []
         try AuditPages(client: client, filter: filter).forEachNewestFirst(pages: pages) { hit in
             let record = hit.source
-            guard record.objectType == type.rawValue, record.objectName == name, let id = record.objectID else { return }
+            guard record.objectType == type.rawValue, record.objectName == name, let id = record.objectID else {
+                return
+            }
             if !found.contains(id) { found.append(id) }
         }
         return found

@@ -117,7 +117,9 @@ struct AuditCommand: ParsableCommand {
         noteOmissions(coverage)
     }
 
-    private func coverage(_ client: AdminClient) throws -> AuditCoverage { try AuditCoverage(since: since?.seconds, client) }
+    private func coverage(_ client: AdminClient) throws -> AuditCoverage {
+        try AuditCoverage(since: since?.seconds, client)
+    }
 
     private func noteOmissions(_ coverage: AuditCoverage) {
         coverage.archivesNote(omitsRoutine: noRoutine).map(Output.note)

@@ -1,7 +1,7 @@
 // Records of the audit log: the form in which the API has them, how one is told, and all fields of one in a dialog.
 import { ask } from "./api.js";
 import { splitChanges } from "./audit/changes.js";
-import { failedLogin, refusal } from "./audit/patterns.js";
+import { refusal } from "./audit/patterns.js";
 import { exact, time } from "./dates.js";
 import { dialog } from "./dialog.js";
 import { h } from "./dom.js";
@@ -16,6 +16,9 @@ import { parts } from "./words.js";
  * @property {string} actor_type
  * @property {string | null} [actor_id]
  * @property {string | null} [object_id]
+ * @property {string} [actor_name]
+ * @property {string} [object_type]
+ * @property {string} [object_name]
  * @property {string[]} group_ids
  * @property {string | null} [client_ip]
  * @property {string} severity
@@ -53,11 +56,11 @@ const sentence = (text) => parts(text).flatMap((part, index) => index % 2 ? ["â€
  * @param {LogRecord} record
  * @param {Map<string, string>} [names]  by id: a failed login names nobody itself
  */
-export function told({ message, actor_id: actor }, names) {
+export function told({ message, actor_id: actor, action_type: type, outcome }, names) {
   const [, deed, reason] = message.match(refusal) ?? [];
   const name = names?.get(actor ?? "");
   // Most messages begin with whoever did it, but those about apps, groups and users do not.
-  const who = failedLogin.test(message) && actor ? `: ${name ?? actor}`
+  const who = type === "AUTH" && outcome === "refusal" && actor ? `: ${name ?? actor}`
     : name && !message.includes(JSON.stringify(name)) ? ` by ${name}` : "";
   const { summary, changes } = splitChanges(deed ?? message, names);
   return h("span", { class: "told" }, ...sentence(summary), who, ...changes,
@@ -82,8 +85,8 @@ export function showRecord({ _id: id, _source: record }, names) {
     facts([
       ["Time", exact(new Date(record.time))], ["Outcome", outcome(record)], ["Client IP", record.client_ip],
       ["Duration", duration && `${(duration.secs * 1000 + duration.nanos / 1e6).toLocaleString("en", { maximumFractionDigits: 1 })} ms`],
-      ["Actor", record.actor_id ? h("span", {}, `${record.actor_type} ${names.get(record.actor_id) ?? ""} `, h("code", {}, record.actor_id)) : record.actor_type],
-      ["Object", record.object_id && h("code", {}, record.object_id)],
+      ["Actor", record.actor_id ? h("span", {}, `${record.actor_type} ${names.get(record.actor_id) ?? record.actor_name ?? ""} `, h("code", {}, record.actor_id)) : record.actor_type],
+      ["Object", record.object_id && h("span", {}, record.object_name && h("bdi", {}, `${record.object_name} `), h("code", {}, record.object_id))],
       ["Message", h("code", {}, record.message)],
     ]),
     h("ul", { class: "plain-list" },

@@ -27,7 +27,8 @@ package struct SealedPlace: Sendable {
             case .auditKey: .auditKey
             case .transientKey: .transientKey
             // A new check is written with each master key.
-            case .masterKeyCheck, .masterKeyID, .keyReplacement, .auditLimits, .hosts, .allowedExports, .retentionFile,
+            case .masterKeyCheck, .masterKeyID, .keyReplacement, .auditLimits, .auditForwarded, .hosts, .allowedExports,
+                .retentionFile,
                 .cleanShutdown, .writeProbe, .backup, .backupKeyID, .restores, .journal, nil:
                 nil
             }

@@ -72,7 +72,8 @@ package final class AuditForwarder: Sendable {
             guard stall != logged else { continue }
             logged = stall
             if let stall {
-                logger.error("cannot forward the audit log; fix the target of audit.forward", metadata: ["reason": "\(stall)"])
+                logger.error(
+                    "cannot forward the audit log; fix the target of audit.forward", metadata: ["reason": "\(stall)"])
             } else {
                 logger.notice("forwarding the audit log again")
             }
@@ -101,7 +102,9 @@ package final class AuditForwarder: Sendable {
         let first: Int64 = status.position + 1
         let start = Notice(
             notice: "start", first_sequence: first,
-            message: "Forwarding starts with record \(first). After a crash or a restore, earlier lines can have the same numbers")
+            message:
+                "Forwarding starts with record \(first). After a crash or a restore, earlier lines can have the same numbers"
+        )
         do {
             try write([(try start.json(), first - 1)], to: target)
             while true {
@@ -128,7 +131,8 @@ package final class AuditForwarder: Sendable {
                 if line.count <= target.maxLine {
                     lines.append((line, sequence))
                 } else {
-                    lines.append((try reportGap(sequence...sequence, "the target accepts no line of that length"), sequence))
+                    lines.append(
+                        (try reportGap(sequence...sequence, "the target accepts no line of that length"), sequence))
                 }
             case .gap(let range, let reason): lines.append((try reportGap(range, reason), range.upperBound))
             }

@@ -8,7 +8,9 @@ package enum AuditDestination: Sendable, Equatable {
 
     static var journalWord: String { "journal" }
 
-    init(_ text: String) { self = text == Self.journalWord ? .journal(socket: "/run/systemd/journal/socket") : .file(text) }
+    init(_ text: String) {
+        self = text == Self.journalWord ? .journal(socket: "/run/systemd/journal/socket") : .file(text)
+    }
 
     func makeTarget(dataDirectory: String) -> any AuditTarget {
         switch self {
@@ -37,6 +39,7 @@ struct TargetFailure: Error, CustomStringConvertible {
     init(_ description: String) { self.description = description }
 
     init(cannot action: String, _ code: CInt) {
-        description = "cannot \(action): " + (code == EAGAIN ? "its reader accepts no more" : String(cString: strerror(code)))
+        description =
+            "cannot \(action): " + (code == EAGAIN ? "its reader accepts no more" : String(cString: strerror(code)))
     }
 }

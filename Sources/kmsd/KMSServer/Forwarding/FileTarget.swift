@@ -21,7 +21,9 @@ final class FileTarget: AuditTarget {
 
     func prepare() throws(TargetFailure) {
         var current = stat()
-        if descriptor < 0 || stat(path, &current) != 0 || (current.st_dev, current.st_ino) != (opened.st_dev, opened.st_ino) {
+        if descriptor < 0 || stat(path, &current) != 0
+            || (current.st_dev, current.st_ino) != (opened.st_dev, opened.st_ino)
+        {
             try reopen()
         }
         try leaveSpaceForData()
@@ -54,7 +56,9 @@ final class FileTarget: AuditTarget {
         descriptor = open(path, flags | O_CREAT | O_EXCL, 0o640)
         // The unit's umask would keep a collector in kmsd's group out.
         if descriptor >= 0 { fchmod(descriptor, 0o640) } else if errno == EEXIST { descriptor = open(path, flags) }
-        guard descriptor >= 0, fstat(descriptor, &opened) == 0 else { throw TargetFailure(cannot: "open \(path)", errno) }
+        guard descriptor >= 0, fstat(descriptor, &opened) == 0 else {
+            throw TargetFailure(cannot: "open \(path)", errno)
+        }
         guard endsInsideLine else { return }
         guard Glibc.write(descriptor, "\n", 1) == 1 else {
             let failure = TargetFailure(cannot: "write \(path)", errno)

@@ -27,8 +27,11 @@ final class JournalTarget: AuditTarget {
             throw TargetFailure(cannot: "write to \(path)", ENAMETOOLONG)
         }
         // JSON escapes line breaks, so a record cannot add a field.
-        let entry: [UInt8] = Array("SYSLOG_IDENTIFIER=kmsd-audit\nPRIORITY=6\nMESSAGE=".utf8) + line + [UInt8(ascii: "\n")]
-        let code: CInt = address.withSockAddr { sendto(descriptor, entry, entry.count, 0, $0, socklen_t($1)) < 0 ? errno : 0 }
+        let entry: [UInt8] =
+            Array("SYSLOG_IDENTIFIER=kmsd-audit\nPRIORITY=6\nMESSAGE=".utf8) + line + [UInt8(ascii: "\n")]
+        let code: CInt = address.withSockAddr {
+            sendto(descriptor, entry, entry.count, 0, $0, socklen_t($1)) < 0 ? errno : 0
+        }
         guard code == 0 else { throw TargetFailure(cannot: "write to \(path)", code) }
     }
 

@@ -106,7 +106,9 @@ struct MetricsReport {
             out.add(
                 "kmsd_audit_forward_pending_records", .gauge, "Audit records that wait to be forwarded.",
                 max(0, records - forwarding.position))
-            out.add("kmsd_audit_forward_stalled", .gauge, "1 if audit records cannot be forwarded.", forwarding.stall == nil ? 0 : 1)
+            out.add(
+                "kmsd_audit_forward_stalled", .gauge, "1 if audit records cannot be forwarded.",
+                forwarding.stall == nil ? 0 : 1)
             out.add(
                 "kmsd_audit_forward_lost_records_total", .counter, "Audit records that will never be forwarded.",
                 forwarding.lostRecords)
@@ -125,7 +127,9 @@ struct MetricsReport {
     }
 
     private func addBackup(to out: inout Exposition) {
-        guard let status = try? FileLimit.withSpareDescriptors({ BackupStatus.current(in: core.directory) }) else { return }
+        guard let status = try? FileLimit.withSpareDescriptors({ BackupStatus.current(in: core.directory) }) else {
+            return
+        }
         out.add(
             "kmsd_backup_last_success_timestamp_seconds", .gauge, "Last successful backup, in Unix time; 0 if none.",
             status.lastSuccess)

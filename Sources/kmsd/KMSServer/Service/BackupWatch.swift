@@ -44,7 +44,9 @@ final class BackupWatch: Sendable {
                 let start = ContinuousClock.now
                 let isDone = attempt("the backup has failed") {
                     try FileLimit.requireSpareDescriptors()
-                    written = try schedule.run { logger.warning("deleted a backup to free up space", metadata: ["file": "\($0)"]) }
+                    written = try schedule.run {
+                        logger.warning("deleted a backup to free up space", metadata: ["file": "\($0)"])
+                    }
                 }
                 if let written { logger.info("backed up", metadata: ["file": "\(written)"]) }
                 let pause = BackupSchedule.pause(after: .now - start, hasFailed: !isDone)
@@ -67,7 +69,9 @@ final class BackupWatch: Sendable {
     }
 
     /// The work goes on after the limit, or after a cancellation.
-    private func wait(atMost limit: DispatchTimeInterval = .never, on queue: DispatchQueue, _ work: @escaping @Sendable () -> Void) async {
+    private func wait(
+        atMost limit: DispatchTimeInterval = .never, on queue: DispatchQueue, _ work: @escaping @Sendable () -> Void
+    ) async {
         let (ended, end) = AsyncStream<Never>.makeStream()
         queue.async {
             work()

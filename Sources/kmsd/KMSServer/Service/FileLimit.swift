@@ -17,7 +17,9 @@ enum FileLimit {
             if probe >= 0 {
                 probes.append(probe)
             } else if errno == EMFILE || errno == ENFILE {
-                throw KMSError(.serviceUnavailable, "kmsd is out of file descriptors; raise its open file limit (LimitNOFILE, ulimit -n)")
+                throw KMSError(
+                    .serviceUnavailable,
+                    "kmsd is out of file descriptors; raise its open file limit (LimitNOFILE, ulimit -n)")
             }
         }
     }

@@ -63,7 +63,8 @@ extension KMSCore {
             try change(db)
             let message = "User \(user.email.quoted) \(verb) two-factor authentication"
             let events = memberships.filter { !$0.isPending || $0.acctID == user.acctID }.map {
-                AuditEvent(.administrative, message, by: .user(Shared($0)), context).about(.user, user.id, named: user.email)
+                AuditEvent(.administrative, message, by: .user(Shared($0)), context).about(
+                    .user, user.id, named: user.email)
             }
             return ((), events)
         }

@@ -86,6 +86,8 @@ CASES = [
     case("KmsdOverloaded", "kmsd_requests_refused_total", RECENT, OLD),
     case("KmsdOverloaded", "kmsd_connections_refused_total", RECENT, OLD),
     case("KmsdDiskLow", "kmsd_disk_free_bytes", constant(9), constant(11), {"kmsd_disk_bytes": constant(100)}),
+    case("KmsdAuditNotForwarded", "kmsd_audit_forward_stalled", "0x40 1x19", "1x59 0"),
+    case("KmsdAuditGap", "kmsd_audit_forward_lost_records_total", "0x59 1", "0x60"),
     case("KmsdBackupFailed", "kmsd_backup_failed", "0x59 1", "1x59 0"),
     age("KmsdBackupMissing", "kmsd_backup_last_success_timestamp_seconds", 36 * 3600),
     expiry("KmsdServerCertificateExpiring", "kmsd_tls_certificate_end_timestamp_seconds", 10),

@@ -2,8 +2,6 @@
 // The forms of kmsd's audit messages that the console reads. `AuditVerb` and `AuditSnapshot` write them.
 import { quoted } from "../words.js";
 
-export const beginsWithActor = /^(App|User) "/;
-export const failedLogin = /^Login failed($| \()/;
 export const refusal = new RegExp(String.raw`^(\w+ ${quoted} was refused \S+ \S+(?: on ${quoted})?): (?:Requested operation is not allowed: )?(.+)$`, "s");
 
 /** A text in single quotes, or any other character but the separator. */

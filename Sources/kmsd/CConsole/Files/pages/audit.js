@@ -120,7 +120,8 @@ async function all(address) {
 async function subject(id) {
   const [objects, groups, people] = await Promise.all([objectsWithIds([id]),
     withIds("/sys/v1/groups", "group_id", [id]), namesOf([{ user: id }, { app: id }])]);
-  return objects.map(versionName)[0] ?? groups[0]?.name ?? people.get(id) ?? id;
+  return objects.map(versionName)[0] ?? groups[0]?.name ?? people.get(id)
+    ?? (await search({ object_id: id, size: 1 })).hits[0]?._source.object_name ?? id;
 }
 
 /** @param {import("../main.js").Place} place */

@@ -1,7 +1,6 @@
 // Overview: how many there are of what, what needs somebody's attention, how much keys are used, and the first steps with a
 // new KMS. Every figure is a link to what it counts.
 import { ask, page } from "../api.js";
-import { beginsWithActor } from "../audit/patterns.js";
 import { use } from "../chart.js";
 import { endingSoon, isDue, when } from "../dates.js";
 import { h } from "../dom.js";
@@ -107,8 +106,8 @@ async function refused() {
   const { hits, archived } = await search({ severity: "WARNING", size: 100, range_from: Math.floor(Date.now() / 1000) - 86_400 });
   // A restore and a scheduled deletion are warnings too.
   const some = hits.filter(({ _source: record }) => isBad(record)).slice(0, 5);
-  // Most messages begin with whoever did it.
-  const actors = some.filter(({ _source: { message } }) => !beginsWithActor.test(message))
+  // A failed login has only its actor's ID.
+  const actors = some.filter(({ _source: record }) => !record.actor_name)
     .map(({ _source: { actor_type: type, actor_id: id } }) => ({ [type === "App" ? "app" : "user"]: id ?? undefined }));
   return records(some, archived ?? "No requests were denied.", await namesOf(actors));
 }

@@ -99,7 +99,10 @@ struct GroupController {
             try change.saveConfigurations(of: group.groupID, in: db)
             try core.guardedGroups.update(in: db)
             let event = AuditEvent(.administrative, "Group \(group.name.quoted) created", by: principal, context)
-            return (try shown(group, to: principal, in: db), event.about(.group, group.groupID, named: group.name, groups: [group.groupID]))
+            return (
+                try shown(group, to: principal, in: db),
+                event.about(.group, group.groupID, named: group.name, groups: [group.groupID])
+            )
         }
         return try .json(created, status: .created)
     }
@@ -132,7 +135,10 @@ struct GroupController {
             let changes = try AuditSnapshot(group, configured: .group(id), in: db).changes(since: snapshot)
             let message = "Group \(group.name.quoted) updated\(changes)"
             let event = AuditEvent(.administrative, message, by: principal, context)
-            return (try shown(group, to: principal, in: db), event.about(.group, group.groupID, named: group.name, groups: [group.groupID]))
+            return (
+                try shown(group, to: principal, in: db),
+                event.about(.group, group.groupID, named: group.name, groups: [group.groupID])
+            )
         }
         return try .json(updated)
     }

@@ -50,7 +50,11 @@ struct OwnUserController {
             user.isPending = false
             if accept { try UserStore.update(user, in: db) } else { try UserStore.removeMember(user, in: db) }
             let message = "User \(user.email.quoted) \(accept ? "accepted" : "rejected") the invitation"
-            return ((), AuditEvent(.administrative, message, by: .user(Shared(invited)), context).about(.user, user.id, named: user.email))
+            return (
+                (),
+                AuditEvent(.administrative, message, by: .user(Shared(invited)), context).about(
+                    .user, user.id, named: user.email)
+            )
         }
     }
 
@@ -76,7 +80,11 @@ struct OwnUserController {
             let isStillKnown = user.isPasswordSetByAdministrator && new.equals(Secret(body.currentPassword))
             try UserStore.setPassword(of: id, hash: hash, byAdministrator: isStillKnown, in: db)
             let message = "User \(user.email.quoted) changed the password"
-            return ((), AuditEvent(.administrative, message, by: .user(Shared(user)), context).about(.user, id, named: user.email))
+            return (
+                (),
+                AuditEvent(.administrative, message, by: .user(Shared(user)), context).about(
+                    .user, id, named: user.email)
+            )
         }
         core.sessions.endAll(of: .user(id), but: token)
         return .noContent

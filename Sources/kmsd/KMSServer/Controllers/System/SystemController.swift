@@ -21,7 +21,8 @@ struct SystemController {
             try FileLimit.requireSpareDescriptors()
             let status = BackupStatus.current(in: core.directory)
             var backup = LastBackup(
-                startedAt: status.lastSuccess > 0 ? Timestamp(seconds: status.lastSuccess) : nil, hasFailed: status.hasFailed,
+                startedAt: status.lastSuccess > 0 ? Timestamp(seconds: status.lastSuccess) : nil,
+                hasFailed: status.hasFailed,
                 lostFiles: startFiles.lost)
             let proof = TestedMasterKey(in: core.directory)
             if try await !core.pool.read(proof.isCurrent) {

@@ -23,12 +23,16 @@ package struct AuditFeed: Sendable {
     private let database: any DatabaseWriter
     private let folder: ArchiveFolder
 
-    package init(database: any DatabaseWriter, folder: ArchiveFolder) { (self.database, self.folder) = (database, folder) }
+    package init(database: any DatabaseWriter, folder: ArchiveFolder) {
+        (self.database, self.folder) = (database, folder)
+    }
 
     /// The last record that was forwarded. At first, that is the one before the oldest in the database.
     package func storedPosition() throws -> Int64 {
         try database.read { db in
-            let stored = try SettingStore.value(.auditForwarded, in: db).flatMap { Int64(String(decoding: $0, as: UTF8.self)) }
+            let stored = try SettingStore.value(.auditForwarded, in: db).flatMap {
+                Int64(String(decoding: $0, as: UTF8.self))
+            }
             if let stored, stored >= 0, stored <= (try AuditStore.head(in: db)?.count ?? 0) { return stored }
             return try AuditStore.link(in: db)?.removed.sequence ?? 0
         }
@@ -57,7 +61,9 @@ package struct AuditFeed: Sendable {
             guard firstInDatabase <= position + 1 else { return }
             try AuditStore.forEach(after: position, through: .max, most: Self.batchSize, in: db) { sequence, json, _ in
                 let expected: Int64 = (items.last?.lastSequence ?? position) + 1
-                if sequence > expected { items.append(.gap(expected...sequence - 1, reason: "the database lacks them; run kmsd verify")) }
+                if sequence > expected {
+                    items.append(.gap(expected...sequence - 1, reason: "the database lacks them; run kmsd verify"))
+                }
                 items.append(.record(sequence: sequence, json: Array(json)))
             }
         }
