@@ -185,6 +185,9 @@ package struct Server: Sendable {
             // Whoever watches the server must see it also when it is busy.
             gate: RequestGate(Routes.operation(of: core), core: core, limit: .max, bodyBytes: 0),
             onRunning: { channel in
+                try? await channel.pipeline.addHandler(
+                    ConnectionGate(connections: nil, logger: logger), position: .first
+                ).get()
                 let bound = address.on(port: channel.localAddress?.port ?? address.port)
                 logger.notice("metrics", metadata: ["listen": "http://\(bound)/metrics"])
                 begin(.metrics, bound)

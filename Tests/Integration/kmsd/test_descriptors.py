@@ -1,5 +1,6 @@
 """kmsd without a free file descriptor refuses work, and recovers."""
 
+import re
 import resource
 import socket
 import threading
@@ -14,8 +15,9 @@ from processes import wait_until
 def test_a_busy_server_survives_and_misjudges_no_file(new_kms):
     kms = new_kms()
     file = kms.directory / "audit.jsonl"
-    kms.arguments = ["--set", f"audit.forward={file}"]
+    kms.arguments = ["--set", f"audit.forward={file}", "--metrics-listen", "127.0.0.1:0"]
     kms.start()
+    (metrics_port,) = re.findall(r"http://127.0.0.1:(\d+)/metrics", kms.log.read_text())
     authorization = f"Basic {kms.make_app('web')}"
     app, *clients = (kms.connect(authorization) for _ in range(13))
     kid = make_signer(app)
@@ -33,11 +35,10 @@ def test_a_busy_server_survives_and_misjudges_no_file(new_kms):
     with ThreadPoolExecutor(len(clients)) as pool, ExitStack() as stack:
         results = [pool.submit(list_keys, client) for client in clients]
         stack.callback(is_over.set)
-        # No descriptor is free below this limit, and poll(2) still works.
         resource.prlimit(kms.pid, resource.RLIMIT_NOFILE, (3, limit[1]))
         file.unlink()
-        for _ in range(50):
-            stack.enter_context(socket.create_connection(("127.0.0.1", kms.port)))
+        for port in [kms.port, int(metrics_port)] * 25:
+            stack.enter_context(socket.create_connection(("127.0.0.1", port)))
         # libdispatch inspects its busy threads once a second.
         time.sleep(4)
         is_over.set()
