@@ -58,7 +58,15 @@ def test_a_restore_continues_where_its_backup_was(new_kms, tmp_path):
     kms.stop()
     saved = all_records(kms)
     run(kms.program, "backup", "--data", kms.data, tmp_path / "backup")
-    run(kms.program, "restore", "--data", restored.data, "--master-key-file", kms.data / "master.key", tmp_path / "backup")
+    run(
+        kms.program,
+        "restore",
+        "--data",
+        restored.data,
+        "--master-key-file",
+        kms.data / "master.key",
+        tmp_path / "backup",
+    )
     file.unlink()
     restored.arguments = kms.arguments
     restored.start()
@@ -78,7 +86,9 @@ def test_a_blocked_pipe_is_reported_and_stops_no_signature(new_kms, tmp_path):
         sign(app, kid, 500)
         wait_until(lambda: "its reader accepts no more" in kms.log.read_text(), "the error", timeout=60)
         sign(app, kid, 500)
-        assert admin.metric("kmsd_audit_forward_stalled") == 1 and admin.metric("kmsd_audit_forward_pending_records") > 500
+        assert (
+            admin.metric("kmsd_audit_forward_stalled") == 1 and admin.metric("kmsd_audit_forward_pending_records") > 500
+        )
         assert "audit-not-forwarded" in admin.expect(200, "GET", "/sys/v1/backup").text
         received = bytearray()
 

@@ -191,7 +191,9 @@ def test_the_audit_log_reaches_the_manuals_targets(machine):
 
     def fail_login(name: str):
         url = "https://localhost:8443/sys/v1/session/auth"
-        machine("curl", "--silent", "--cacert", f"{DATA}/ca.pem", "--user", f"{name}@localhost:wrong", "--data", "", url)
+        machine(
+            "curl", "--silent", "--cacert", f"{DATA}/ca.pem", "--user", f"{name}@localhost:wrong", "--data", "", url
+        )
 
     machine.write(CONFIGURATION, setting)
     machine.write("/etc/logrotate.d/kmsd", rules)
