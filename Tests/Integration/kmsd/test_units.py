@@ -203,6 +203,7 @@ def test_the_audit_log_reaches_the_manuals_targets(machine):
     fail_login("first")
     wait_until(lambda: has_failed_login("cat", file), "the record in the new file")
     assert machine("stat", "--format=%G %a", file, f"{file}.1").stdout == b"kmsd 640\n" * 2
+    machine.systemctl("start", "systemd-journald")
     machine.write(CONFIGURATION, setting.replace(file, "journal"))
     machine.systemctl("restart", UNIT)
     fail_login("second")

@@ -23,6 +23,7 @@ KEYS = "/crypto/v1/keys"
 def app(binaries, tmp_path):
     server = Server(binaries.kmsd, tmp_path, None)
     server.initialize()
+    server.arguments = ["--set", f"audit.forward={tmp_path}/audit.jsonl"]
     server.start()
     try:
         rest = REST(server, f"Basic {server.make_app('app')}")
