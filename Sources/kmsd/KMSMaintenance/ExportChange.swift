@@ -1,7 +1,8 @@
 internal import GRDB
+package import KMSModel
 package import KMSStore
 
-/// `kmsd allow-export`: adds EXPORT to keys, which the REST API refuses to do, or removes it again.
+/// `kmsd allow-export`: adds EXPORT to keys for a day, which the REST API refuses to do, or removes it earlier.
 ///
 /// It is one transaction, and needs no message to a running server: the server reads a key from the database for each
 /// export, and continues the audit chain from any authentic head. It needs no approval, because the master key decrypts
@@ -17,6 +18,8 @@ package struct ExportChange: Sendable {
     package var isUndo = false
     /// Whether to select every key that has EXPORT from this command.
     package var selectsAll = false
+    /// When the selected keys lose EXPORT again.
+    package var end: Timestamp = Timestamp(seconds: Timestamp.now.seconds + 86_400)
 
     package init(in directory: DataDirectory, masterKey: MasterKeySource) {
         self.directory = directory
@@ -26,6 +29,8 @@ package struct ExportChange: Sendable {
     package struct Result: Sendable {
         package var changed: [ExportStore.Key] = []
         package var unchanged: [ExportStore.Key] = []
+        /// Whether a selected key has EXPORT until `end`.
+        package var hasEnd: Bool = false
         /// The keys outside the selection that have EXPORT from this command.
         package var stillOpen: [ExportStore.Key] = []
         /// The apps with permission to export any of these keys that now has EXPORT.
@@ -53,34 +58,39 @@ package struct ExportChange: Sendable {
     }
 
     private func apply(to selection: [ExportStore.Key], _ chain: AuditChain, in db: Database) throws -> Result {
-        var allowed = try ExportStore.allowed(in: db)
+        var allowed = try AllowedExports(in: db)
         var result = Result()
+        var events: [AuditEvent] = []
         for key in selection {
-            guard isUndo ? key.isExportable && allowed.contains(key.kid) : !key.isExportable else {
+            let isAllowed: Bool = key.isExportable && allowed.ends.keys.contains(key.kid)
+            switch (isUndo, isAllowed) {
+            case (true, true):
+                try ExportStore.setExportable(false, key, in: db)
+                allowed.ends.removeValue(forKey: key.kid)
+                events.append(key.event("--undo removed EXPORT from", isOpening: false))
+                result.changed.append(key)
+            case (false, true):
+                allowed.ends[key.kid] = end
+                events.append(key.event("renewed EXPORT of", isOpening: true))
                 result.unchanged.append(key)
-                continue
+            case (false, false) where !key.isExportable:
+                try ExportStore.setExportable(true, key, in: db)
+                allowed.ends[key.kid] = end
+                events.append(key.event("added EXPORT to", isOpening: true))
+                result.changed.append(key)
+            case (_, false): result.unchanged.append(key)
             }
-            try ExportStore.setExportable(!isUndo, key, in: db)
-            if isUndo { allowed.remove(key.kid) } else { allowed.insert(key.kid) }
-            result.changed.append(key)
         }
-        if !result.changed.isEmpty {
-            try ExportStore.setAllowed(allowed, in: db)
-            try chain.append(result.changed.map(event), in: db)
+        if !events.isEmpty {
+            try allowed.store(in: db)
+            try chain.append(events, in: db)
+            result.hasEnd = !isUndo
         }
         let selected = Set(selection.map(\.kid))
         result.stillOpen = try ExportStore.stillAllowed(in: db).filter { !selected.contains($0.kid) }
         let exportable = (isUndo ? result.unchanged.filter(\.isExportable) : selection) + result.stillOpen
         result.apps = try ExportStore.exportingApps(groups: Set(exportable.map(\.group)), in: db)
         return result
-    }
-
-    private func event(for key: ExportStore.Key) -> AuditEvent {
-        let action = isUndo ? "--undo removed EXPORT from" : "added EXPORT to"
-        var event = AuditEvent(system: "kmsd allow-export \(action) \(key.name.quoted)")
-        event.acctID = key.account
-        event.severity = isUndo ? .info : .warning
-        return event.about(.securityObject, key.kid, named: key.name, groups: [key.group])
     }
 
     /// The selected keys, each once.

@@ -88,6 +88,7 @@ package struct Server: Sendable {
             async let _ = housekeeping.run()
             // The primary may have cancelled a deletion since the backup.
             async let _ = settings.isStandby ? () : deletions.run()
+            async let _ = settings.isStandby ? () : ExportWatch(core: core, logger: logger).run()
             async let _ = FleetWatch(core: core).run()
             async let _ = edits.run()
             async let _ = forwarder?.watch()

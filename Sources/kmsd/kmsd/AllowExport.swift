@@ -1,12 +1,16 @@
 import ArgumentParser
 import KMSMaintenance
+import KMSModel
 import KMSStore
 
 struct AllowExport: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            abstract: "Make keys exportable, to move them to another KMS. The server can keep running.",
-            discussion: "Adds EXPORT to private keys, secret keys and opaque objects, with an audit record for each.")
+            abstract: "Make keys exportable for a day, to move them to another KMS. The server can keep running.",
+            discussion: """
+                Adds EXPORT to private keys, secret keys and opaque objects, with an audit record for each. kmsd removes it \
+                after 24 hours, unless an export is waiting for approval. A repeat starts a new day.
+                """)
     }
 
     @OptionGroup var data: DataOption
@@ -48,6 +52,7 @@ struct AllowExport: ParsableCommand {
         for key in result.stillOpen { Output.line("still open:     \(key.name.quoted) (\(key.kid))") }
         if !result.stillOpen.isEmpty { Output.line("to close all:   run this command with --undo --all") }
         Output.line("keys:           \(result.changed.count) changed, \(result.unchanged.count) unchanged")
+        if result.hasEnd { Output.line("expires:        \(change.end.rfc3339)") }
         for app in result.apps {
             Output.line("can export:     app \(app.name.quoted)" + (app.enabled ? "" : " (disabled)"))
         }

@@ -13,6 +13,8 @@ package struct Finding: Codable, Equatable, Sendable {
         case failover
         /// Does a backup have every key?
         case backup
+        /// Can a site's key be exported, or deleted by an app? It is shown only with a finding.
+        case access
     }
 
     /// From the best to the worst. Only a failure needs someone to act.

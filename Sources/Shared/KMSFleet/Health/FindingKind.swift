@@ -99,6 +99,10 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     case backupOnDataDisk = "backup-on-data-disk"
     case backupFailed = "backup-failed"
 
+    // Permissions.
+    case appCanDelete = "app-can-delete"
+    case keyExportable = "key-exportable"
+
     // A fleet's sites and machines, as their reports show them.
     case siteExpired = "site-expired"
     case siteExpiring = "site-expiring"
@@ -204,6 +208,9 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
         case .backupMissing: Row(.backup, .failure, doctor: .warns(.backup))
         case .masterKeyUntested, .backupOnDataDisk: Row(.backup, .warning, doctor: .warns(.backup))
         case .backupFailed, .masterKeyOverdue: Row(.backup, .failure, doctor: .warns(.backup))
+
+        // Permissions. The administrator may have chosen them.
+        case .appCanDelete, .keyExportable: Row(.access, .warning)
 
         // A fleet's sites and machines, as their reports show them.
         case .siteExpired: Row(.renewal, .failure, harm: .certain)

@@ -64,6 +64,12 @@ extension AdminClient: KeyManager {
         return try send(.patch, path(of: key), body: request, doing: "updating \"\(key.name ?? "")\"", as: Sobject.self)
     }
 
+    package func removeExport(from key: Sobject) throws -> Sobject {
+        var request: SobjectRequest = SobjectRequest()
+        request.keyOps = KeyOperations(key.keyOps.values.subtracting([.export]))
+        return try send(.patch, path(of: key), body: request, doing: "updating \"\(key.name ?? "")\"", as: Sobject.self)
+    }
+
     /// Creates an object under the name of `old`, which the KMS renames.
     func rekey(_ old: Sobject, _ request: RekeyRequest, doing: String) throws -> Sobject {
         try requireManageable(old)

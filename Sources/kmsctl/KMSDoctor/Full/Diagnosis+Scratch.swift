@@ -25,7 +25,7 @@ extension Diagnosis {
                 kms: try options.connect(for: .keys(.read)), timeout: options.timeout, group: group)
             try keys.kms.requireSigningLogin(
                 remedy:
-                    "Scratch keys need all permissions in a group for tests. Run `kmsctl app create probe --group GROUP`"
+                    "Scratch keys need all permissions in a group for tests. Run `kmsctl app create probe --group GROUP=ALL`"
                     + " and `kmsctl app show-key probe --output probe.key`."
                     + " Then repeat this command with --api-key-file probe.key.")
             prepared = (keys, try [name, name + "-import"].map(keys.request))

@@ -196,7 +196,7 @@ package final class Adoption: SiteChange {
         siteFailure = repaired.failure ?? siteFailure
         var outcome = outcome(verified: verified, repairs: repaired.entries)
         // After a failure, the next attempt may need the permission to import.
-        if failure == nil { outcome.conclusion = conclusion(revocation: try access.revokeImport()) }
+        if failure == nil { outcome.conclusion = conclusion(revocation: try access.retireFile()) }
         report = wording.report(of: outcome)
     }
 

@@ -146,7 +146,7 @@ package final class ConnectionChange: SiteChange {
             ]
         }
         try sync()
-        if let note = try access.revokeImport() { report.notes.append(note) }
+        if let note = try access.retireFile() { report.notes.append(note) }
     }
 
     /// It logs in with the settings as the module reads them, because the operator's other settings apply too.

@@ -79,6 +79,12 @@ struct ModuleSettings {
             + " `kmsctl nginx adopt NAME.kms\(nginx.option)`."
     }
 
+    /// The credentials that the module has, or would have with its settings intact.
+    static var installedKeys: [Secret] {
+        let configured: [Secret?] = (try? load())?.slots.map(\.apiKey) ?? []
+        return (configured + [try? APIKey.credential(inFile: keyFile)]).compactMap(\.self)
+    }
+
     static func load() throws -> Configuration {
         // The adoption creates a named file that is missing. The default files must not stand in for it.
         let isNamed = Configuration.pathVariables.contains { Environment.value($0) != nil }
@@ -175,7 +181,7 @@ struct ModuleSettings {
 
     private static func canSucceed(_ file: ServerFile, _ slot: Configuration.Slot, _ options: ConnectionOptions) -> Bool
     {
-        guard (try? file.connect(with: file.setupKey, base: slot, options).close()) != nil,
+        guard (try? file.connectToImport(base: slot, options).close()) != nil,
             let old = try? options.asModule(slot: slot.label).connect(for: .module).closing({ try $0.inventory() }),
             let new = try? file.connect(with: file.apiKey, base: slot, options).closing({ try $0.inventory() })
         else { return false }

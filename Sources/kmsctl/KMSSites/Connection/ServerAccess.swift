@@ -70,10 +70,10 @@ package struct ServerAccess {
         self.slot = slot
         self.file = file
         endpoint = file.endpoints[0]
-        func session(_ key: Secret, _ rejection: String) -> SharedSession {
-            SharedSession { [slot] in
+        func session(_ rejection: String, _ connect: @escaping () throws -> any KeyManager) -> SharedSession {
+            SharedSession {
                 do {
-                    return try file.connect(with: key, base: slot, options)
+                    return try connect()
                 } catch var failure as CommandFailure {
                     let command = "`kmsctl server add \(file.name.shellWord)`"
                     if failure.code == .unauthenticated {
@@ -90,20 +90,43 @@ package struct ServerAccess {
                 }
             }
         }
-        signing = session(file.apiKey, "the KMS rejects the server file's API key")
-        importing = session(
-            file.setupKey, "the server file can no longer import keys: it was used, replaced or has expired")
+        signing = session("the KMS rejects the server file's API key") { [slot] in
+            try file.connect(with: file.apiKey, base: slot, options)
+        }
+        importing = session("the server file can no longer import keys: it was used, replaced or has expired") { [slot] in
+            try file.connectToImport(base: slot, options)
+        }
     }
 
-    /// Ends the server file's permission to import, and returns what the operator should know.
-    func revokeImport() throws -> String? {
+    /// Reads a server file. A used one takes its credential from this machine, so that a command can be repeated.
+    package static func readFile(_ path: String) throws -> ServerFile {
+        let file: ServerFile = try ServerFile(path: path, installedKeys: ModuleSettings.installedKeys)
+        if file.isExposed { SecretInput.warnAboutMode(path) }
+        return file
+    }
+
+    /// Ends the server file's permission to import, removes its credentials, and returns what the operator should know.
+    func retireFile() throws -> String? {
         guard let file else { return nil }
+        var imports: String = "The server file can no longer import keys."
+        var command: String = ""
         do {
             try importing.get().endImports()
         } catch let failure as CommandFailure where failure.isRefusal {
-            return
-                "This KMS lets the server file import keys until it expires. Delete the file, and run on the administrator's machine: kmsctl app delete \(ServerApps.setupName(of: file.name).shellWord)"
+            imports = "This KMS lets the server file import keys until it expires."
+            command = " Run on the administrator's machine: kmsctl app delete \(ServerApps.setupName(of: file.name).shellWord)"
         } catch let failure as CommandFailure where failure.code == .unauthenticated {}
-        return "The server file can no longer import keys. It still has this server's API key, so delete every copy."
+        return "\(imports) \(removeCredentials(from: file))\(command)"
+    }
+
+    private func removeCredentials(from file: ServerFile) -> String {
+        let kept: String = "It still has this server's API key, so delete every copy."
+        do {
+            // A run that had nothing to install leaves the only copy of the API key alone.
+            guard ModuleSettings.installedKeys.contains(file.apiKey), try file.removeCredentials() else { return kept }
+            return "Its credentials have been removed. Delete any other copy of it."
+        } catch {
+            return "\(kept) Adopt could not remove the key: \(CommandFailure(error).message)."
+        }
     }
 }

@@ -117,6 +117,9 @@ package struct MachineHealth {
             let (table, backup) = try target.connect(options).closing { kms in
                 let table = try self.table(ofGroup: nil, kms)
                 views.direct += try thefts(in: table, kms)
+                if isAdministrator, let client = kms as? AdminClient {
+                    views.direct += client.accessFindings(of: table.sites)
+                }
                 return (table, try kms.backupFindings())
             }
             add(table, runCommand: nil)

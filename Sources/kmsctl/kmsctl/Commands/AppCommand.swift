@@ -29,8 +29,8 @@ struct AppCommand: ParsableCommand {
         @Option(
             name: .customLong("group"),
             help: ArgumentHelp(
-                "Group whose keys the app can use, with permissions, such as web=SIGN. A group name alone grants all"
-                    + " permissions. Can be repeated; the first is the app's default group.",
+                "Group whose keys the app can use, with permissions, such as web=SIGN. A group name alone grants the use"
+                    + " and creation of keys, and web=ALL also their export, change and deletion. Can be repeated; the first is the app's default group.",
                 valueName: "name[=permissions]"))
         var groups: [String]
         @Option(help: "Description of the app.")
@@ -45,19 +45,17 @@ struct AppCommand: ParsableCommand {
         func run() throws {
             let client = try AdminClient.connect(options)
             defer { client.close() }
-            let wanted: [PermissionGrant] = try groups.map { try grant($0, client) }
+            let grants = try GroupPermissions(groups.map { try grant($0, client) }, current: [], client)
             let old: App? = try existing.object("app", name, find: { try client.withPermissions(client.app(name)) }) {
                 [
-                    "groups and permissions": try hasExactly(wanted, $0, client), "state": $0.enabled,
+                    "groups and permissions": grants.areThose(of: $0), "state": $0.enabled,
                     "description": description == nil || description == $0.description,
                 ]
             }
-            let grants = try GroupPermissions(wanted, current: [], client)
             var request = AppRequest(name: name)
             request.description = description
             request.interface = "PKCS11"
-            request.addGroups = grants.added
-            request.modGroups = grants.modified
+            try grants.add(to: &request, client)
             request.defaultGroup = grants.firstGroup
             request.secretSize = AppRequest.defaultSecretSize
             let app =
@@ -66,22 +64,6 @@ struct AppCommand: ParsableCommand {
                     .post, "/sys/v1/apps", body: request, doing: "creating app \"\(name)\"", as: App.self)
             try Output.show(AppView(app, nil), changed: old == nil, asJSON: options.json) {
                 "App \(app.name) \(old == nil ? "" : "exists, and ")has id \(app.appID). Get its API key: kmsctl app show-key \(app.name) --output FILE."
-            }
-        }
-
-        private func hasExactly(_ grants: [PermissionGrant], _ app: App, _ client: AdminClient) throws -> Bool {
-            let ids: [String] = try grants.map { try client.groupID($0.group) }
-            guard case .permissions(let granted) = app.groups, Set(granted.keys) == Set(ids),
-                app.defaultGroup == ids.first
-            else { return false }
-            return Dictionary(grouping: zip(ids, grants), by: \.0).allSatisfy { id, entries in
-                let actual: Set<String> = Set(granted[id] ?? [])
-                let lists: [[String]] = entries.compactMap(\.1.permissions)
-                // Each KMS has its own list of all permissions, and these are in every one.
-                guard lists.count == entries.count else {
-                    return actual.isSuperset(of: ["SIGN", "VERIFY", "ENCRYPT", "DECRYPT", "WRAPKEY", "EXPORT"])
-                }
-                return actual == Set(lists.joined())
             }
         }
 

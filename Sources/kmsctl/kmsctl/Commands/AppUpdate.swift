@@ -32,6 +32,7 @@ extension AppCommand {
             name: .customLong("group"),
             help: ArgumentHelp(
                 "Group whose keys the app can use, with permissions, such as web=SIGN,VERIFY. A group name alone"
+                    + " keeps the app's permissions there, or grants the use and creation of keys in a new group. web=ALL"
                     + " grants all permissions. Can be repeated.",
                 valueName: "name[=permissions]"))
         var groups: [PermissionGrant] = []
@@ -66,9 +67,7 @@ extension AppCommand {
             let app = try client.app(name)
             let before: String = try AppCommand.settings(of: app, client)
             var request = AppRequest()
-            let grants = try GroupPermissions(groups, current: app.groups.ids, client)
-            request.modGroups = grants.modified
-            request.addGroups = grants.added
+            try GroupPermissions(groups, current: app.groups.ids, client).add(to: &request, client)
             request.delGroups = removeGroup.isEmpty ? nil : .list(try removeGroup.map { try client.groupID($0) })
             request.defaultGroup = try defaultGroup.map { try client.groupID($0) }
             request.description = description

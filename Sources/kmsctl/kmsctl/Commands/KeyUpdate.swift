@@ -8,7 +8,7 @@ import KMSModel
 struct KeyUpdate: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "update", abstract: "Add operations to a key, or let apps manage a key or certificate.",
+            commandName: "update", abstract: "Add operations to a key, forbid its export, or let apps manage it.",
             discussion:
                 "This changes one version, and later rotations inherit the change. For an earlier version, give its ID"
                 + " from `kmsctl key list --all`. Of the other KMSs, only Azure"
@@ -22,10 +22,12 @@ struct KeyUpdate: ParsableCommand {
                 + " as ENCRYPT. EXPORT cannot be added.", valueName: "list"))
     var addOperations: OperationList?
     @OptionGroup var management: ManagementOption
+    @Flag(help: "Remove EXPORT from the key, with kmsd or Fortanix DSM. The API cannot add it again.")
+    var noExport: Bool = false
 
     func validate() throws {
-        guard addOperations != nil || management.manageable else {
-            throw ValidationError("Specify --add-operations or --manageable.")
+        guard addOperations != nil || management.manageable || noExport else {
+            throw ValidationError("Specify --add-operations, --manageable or --no-export.")
         }
         guard addOperations?.values.contains(.export) != true else {
             throw ValidationError(
@@ -36,13 +38,24 @@ struct KeyUpdate: ParsableCommand {
     func run() throws {
         let (view, isChanged) = try key.withKMS(.change) { kms -> (KeyView, Bool) in
             try kms.refuseRenewerRecord(named: key.name)
-            let old = try kms.key(key.name)
+            var old = try kms.key(key.name)
+            let losesExport: Bool = noExport && old.keyOps.contains(.export)
+            if noExport { old = try removeExport(from: old, kms) }
             let asked = addOperations?.values ?? []
             let counterparts = old.objType.isAsymmetric ? asked.compactMap(\.publicTwin) : []
             let wanted = management.adding(to: KeyOperations(asked.union(counterparts)))
-            guard !wanted.values.isSubset(of: old.keyOps.values) else { return (kms.view(old), false) }
+            guard !wanted.values.isSubset(of: old.keyOps.values) else { return (kms.view(old), losesExport) }
             return (kms.view(try kms.add(wanted, to: old)), true)
         }
         try Output.show(view, changed: isChanged, asJSON: key.options.json) { view.text }
+    }
+
+    private func removeExport(from object: Sobject, _ kms: any KeyManager) throws -> Sobject {
+        guard let client = kms as? AdminClient else {
+            throw CommandFailure(
+                .refused, "only kmsd and Fortanix DSM can remove EXPORT from a key", remedy: "Replace the key instead.")
+        }
+        guard object.keyOps.contains(.export) else { return object }
+        return try client.removeExport(from: object)
     }
 }

@@ -124,7 +124,7 @@ struct NginxAdopt: ParsableCommand {
         if let file, !PrivateFile.exists(file), PrivateFile.exists(file + ".kms") {
             throw CommandFailure(.input, "there is no file \(file)", remedy: "Specify \(file).kms.")
         }
-        var server = try file.map(ServerFile.init(path:))
+        var server = try file.map(ServerAccess.readFile)
         // A deployment tool can repeat this command with the same file for years.
         try server?.connection.renewCA(proxy: .fromEnvironment())
         if let server, move || fallback {

@@ -155,7 +155,7 @@ struct ServerCommand: ParsableCommand {
         private func test(_ file: ServerFile, at target: Target) throws {
             var local: ServerFile = file
             local.connection.endpoints = target.slot.endpoints
-            try local.connect(with: file.setupKey, base: target.slot, options).close()
+            try local.connectToImport(base: target.slot, options).close()
         }
 
         /// A mistyped or forgotten --group would import the keys again.
@@ -171,7 +171,7 @@ struct ServerCommand: ParsableCommand {
         private func checkPlace(_ path: String) throws {
             try PrivateFile.checkPlace(path)
             guard PrivateFile.exists(path), (try? GivenFile(path: path, limit: 1))?.bytes != [],
-                (try? ServerFile(path: path))?.name != name
+                !ServerFile.exists(at: path, for: name)
             else { return }
             throw CommandFailure(
                 .input, "\(path) exists, and is not this server's file", remedy: "Specify another one with --output.")

@@ -74,7 +74,9 @@ struct StatusCommand: ParsableCommand {
     func run() throws {
         guard !testAlarm else { return try sendTest() }
         let health = try examine()
-        let answers = Finding.Question.allCases.map { Answer(to: $0, from: health.findings) }
+        let hasAccessFinding: Bool = health.findings.contains { $0.question == .access }
+        let questions: [Finding.Question] = Finding.Question.allCases.filter { $0 != .access || hasAccessFinding }
+        let answers = questions.map { Answer(to: $0, from: health.findings) }
         let report = Report(
             summary: health.findings.headline, roles: health.roles, answers: answers,
             needs_attention: answers.contains { $0.level == .failure })

@@ -41,11 +41,25 @@ struct GroupGrant: ExpressibleByArgument {
     }
 }
 
-/// `NAME` or `NAME=SIGN,VERIFY`: a group and what an app may do there.
+/// `NAME`, `NAME=SIGN,VERIFY` or `NAME=ALL`: a group and what an app may do there.
 struct PermissionGrant: ExpressibleByArgument {
+    enum Permissions: Equatable {
+        /// A group's name alone: `defaultPermissions` in a new group, and no change in one that the app has.
+        case unspecified
+        case named([String])
+        case all
+    }
+
+    /// The use and creation of keys, without export, change or deletion. The console's `apps.js` has the same list.
+    static var defaultPermissions: [String] {
+        [
+            "SIGN", "VERIFY", "ENCRYPT", "DECRYPT", "WRAPKEY", "UNWRAPKEY", "DERIVEKEY", "AGREEKEY", "MACGENERATE",
+            "MACVERIFY", "MASKDECRYPT", "ENCAPSULATE", "DECAPSULATE", "CALCULATE_DIGEST", "CREATE_SOBJECTS",
+        ]
+    }
+
     var group: String
-    /// nil: everything.
-    var permissions: [String]?
+    var permissions: Permissions = .unspecified
 
     init(group: String) { self.group = group }
 
@@ -55,38 +69,66 @@ struct PermissionGrant: ExpressibleByArgument {
             return
         }
         group = String(argument[..<sign])
-        permissions = argument[argument.index(after: sign)...].split(separator: ",").map { $0.uppercased() }
-        if group.isEmpty || permissions?.isEmpty ?? false { return nil }
+        let names: [String] = argument[argument.index(after: sign)...].split(separator: ",").map { $0.uppercased() }
+        guard !group.isEmpty, !names.isEmpty else { return nil }
+        permissions = names.contains("ALL") ? .all : .named(names)
     }
 }
 
-/// An app's grants as `add_groups` and `mod_groups`. Each field is either a list, which grants all permissions, or a map.
+/// The permissions that a command's grants set, by group ID.
 struct GroupPermissions {
-    let added: AppGroups?
-    let modified: AppGroups?
+    /// The groups with all permissions.
+    private(set) var whole: Set<String> = []
+    private(set) var named: [String: Set<String>] = [:]
     /// The ID of the first grant's group.
-    let firstGroup: String?
+    private(set) var firstGroup: String?
+    private let current: [String]
 
-    /// - Parameter current: the IDs of the app's groups. DSM modifies only those.
+    /// - Parameter current: the IDs of the app's groups.
     init(_ grants: [PermissionGrant], current: [String], _ client: AdminClient) throws {
-        let resolved = try grants.map { (id: try client.groupID($0.group), permissions: $0.permissions) }
-        let whole = resolved.filter { $0.permissions == nil }.map(\.id)
-        var named = Dictionary(
-            resolved.compactMap { grant in grant.permissions.map { (grant.id, $0) } }, uniquingKeysWith: { $0 + $1 })
-        let new = named.filter { !current.contains($0.key) }
+        self.current = current
+        for grant in grants {
+            let id: String = try client.groupID(grant.group)
+            if firstGroup == nil { firstGroup = id }
+            switch grant.permissions {
+            case .unspecified where current.contains(id): break
+            case .unspecified: named[id, default: []].formUnion(PermissionGrant.defaultPermissions)
+            case .named(let names): named[id, default: []].formUnion(names)
+            case .all: whole.insert(id)
+            }
+        }
+        for id in whole { named[id] = nil }
+    }
+
+    /// Sets `add_groups` and `mod_groups`. Each is either a list, which grants all permissions, or a map. DSM modifies
+    /// only the groups that the app has.
+    func add(to request: inout AppRequest, _ client: AdminClient) throws {
+        var modified: [String: [String]] = named.mapValues { $0.sorted() }
+        let new: [String: [String]] = modified.filter { !current.contains($0.key) }
         if whole.isEmpty {
-            added = new.isEmpty ? nil : .permissions(new)
-            named = named.filter { current.contains($0.key) }
+            if !new.isEmpty { request.addGroups = .permissions(new) }
+            modified = modified.filter { current.contains($0.key) }
         } else {
             if !new.isEmpty {
                 try client.requireKmsd(
-                    for: "new groups with and without permissions in one command",
-                    remedy: "Add the groups with permissions now, and the others with kmsctl app update.")
+                    for: "new groups with and without =ALL in one command",
+                    remedy: "Add the other groups now, and those with =ALL with kmsctl app update.")
             }
-            added = .list(whole)
+            request.addGroups = .list(whole.sorted())
         }
-        modified = named.isEmpty ? nil : .permissions(named)
-        firstGroup = resolved.first?.id
+        if !modified.isEmpty { request.modGroups = .permissions(modified) }
+    }
+
+    /// Whether the app has these groups and permissions, and no others.
+    func areThose(of app: App) -> Bool {
+        guard case .permissions(let granted) = app.groups, app.defaultGroup == firstGroup,
+            Set(granted.keys) == whole.union(named.keys)
+        else { return false }
+        return granted.allSatisfy { id, actual in
+            if let wanted = named[id] { return wanted == Set(actual) }
+            // Each KMS has its own list of all permissions, and these are in every one.
+            return Set(actual).isSuperset(of: ["SIGN", "VERIFY", "ENCRYPT", "DECRYPT", "WRAPKEY", "EXPORT", "MANAGE"])
+        }
     }
 }
 

@@ -12,7 +12,7 @@ extension AdminClient {
     func warnOfAssignedPasswords(_ ids: [String]?, prefix: String = "", _ options: ConnectionOptions) {
         guard let ids, !ids.isEmpty, !options.json else { return }
         Output.note(
-            "\(prefix)an administrator chose the password of these approvers, and may be able to vote for them: "
-                + "\(names(of: ids.map { Creator(user: $0) })). Each should run `kmsctl password`")
+            "\(prefix)an administrator chose the password of these approvers, so they cannot vote yet: "
+                + "\(names(of: ids.map { Creator(user: $0) })). Each must run `kmsctl password`")
     }
 }

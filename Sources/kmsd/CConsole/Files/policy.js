@@ -41,7 +41,7 @@ export const withAssignedPassword = ({ approvers_with_assigned_password: ids = [
 
 /** @param {import("./people.js").Actor[]} users @param {Map<string, string>} names */
 export const passwordWarning = (users, names) => users.length > 0
-  && banner(`An administrator chose the password of ${nameList(names, users)}, and could vote in their name until they change it.`);
+  && banner(`An administrator chose the password of ${nameList(names, users)}, so they cannot vote until they change it.`);
 
 /** @param {import("./pages/groups.js").Group} group */
 export async function policyForm({ approval_policy: policy, approvers_with_assigned_password: reported = [] }) {

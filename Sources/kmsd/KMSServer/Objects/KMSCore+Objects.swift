@@ -1,6 +1,7 @@
 package import FortanixAPI
 internal import FoundationEssentials
 package import GRDB
+internal import KMSModel
 package import KMSStore
 
 extension KMSCore {
@@ -73,7 +74,12 @@ extension KMSCore {
         case .kid(let kid):
             record = try await pool.read { db in try KeyStore.find(kid: kid, account: account, in: db) }
         }
-        guard let record else { throw KMSError.noSuchObject }
+        guard var record else { throw KMSError.noSuchObject }
+        if action == .export || action == .copy, record.object.keyOps.contains(.export),
+            try await pool.read({ [kid = record.kid] db in try AllowedExports.hasExpired(kid, in: db) })
+        {
+            record.object.keyOps.values.remove(.export)
+        }
         try Policy.check(principal, may: action, record.object)
         let secret = try record.sealedValue.map {
             try engine.open($0, as: .object(kid: record.kid, type: record.object.objType))

@@ -34,14 +34,15 @@ package enum KeyRules {
         if let obstacle { throw .badRequest("On kmsd's machine, \(obstacle); run kmsd on a newer system") }
     }
 
-    /// Default for an import is every operation, for a generated key every one but EXPORT. HIGHVOLUME drops audit
-    /// records, so it is never a default.
+    /// Every operation but HIGHVOLUME, which drops audit records. Only imported data, which is stored to be read again,
+    /// gets EXPORT: a public key, certificate, secret or opaque object.
     package static func defaultOperations(
         _ type: ObjectType, _ curve: EllipticCurve?, publicOnly: Bool, generated: Bool
     ) -> KeyOperations {
         var values = operations(type, curve, publicOnly: publicOnly).values
         values.remove(.highVolume)
-        if generated { values.remove(.export) }
+        let isData: Bool = publicOnly || [.certificate, .secret, .opaque].contains(type)
+        if generated || !isData { values.remove(.export) }
         return KeyOperations(values)
     }
 

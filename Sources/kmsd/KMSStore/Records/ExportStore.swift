@@ -14,6 +14,14 @@ package enum ExportStore {
         fileprivate let operations: KeyOperations
 
         package var isExportable: Bool { operations.contains(.export) }
+
+        /// The audit record of what `kmsd allow-export` has done, such as "added EXPORT to".
+        package func event(_ action: String, isOpening: Bool) -> AuditEvent {
+            var event = AuditEvent(system: "kmsd allow-export \(action) \(name.quoted)")
+            event.acctID = account
+            event.severity = isOpening ? .warning : .info
+            return event.about(kid, groups: [group])
+        }
     }
 
     /// What a name on the command line refers to.
@@ -60,21 +68,10 @@ package enum ExportStore {
         try statement.execute(arguments: [try StoredJSON.text(KeyOperations(operations)), key.kid])
     }
 
-    /// The IDs of the keys that got EXPORT from the command.
-    package static func allowed(in db: Database) throws -> Set<String> {
-        let lines = try SettingStore.value(.allowedExports, in: db) ?? []
-        return Set(lines.split(separator: UInt8(ascii: "\n")).map { String(decoding: $0, as: UTF8.self) })
-    }
-
     /// The keys that still have EXPORT from the command, in any group, sorted by name.
     package static func stillAllowed(in db: Database) throws -> [Key] {
-        try allowed(in: db).flatMap { try keys(of: .key, id: $0, in: db) }.filter(\.isExportable)
+        try AllowedExports(in: db).ends.keys.flatMap { try keys(of: .key, id: $0, in: db) }.filter(\.isExportable)
             .sorted { ($0.name, $0.kid) < ($1.name, $1.kid) }
-    }
-
-    package static func setAllowed(_ kids: Set<String>, in db: Database) throws {
-        guard !kids.isEmpty else { return try SettingStore.remove(.allowedExports, in: db) }
-        try SettingStore.set(.allowedExports, Array(kids.joined(separator: "\n").utf8), in: db)
     }
 
     /// The apps with the EXPORT permission in any of the groups, sorted by name.

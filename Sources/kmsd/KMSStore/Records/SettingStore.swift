@@ -32,7 +32,7 @@ package enum SettingStore {
         case cleanShutdown = "clean-shutdown"
         /// Host names and addresses of the server certificate, one a line.
         case hosts = "hosts"
-        /// The IDs of the keys that got EXPORT from `kmsd allow-export`, one a line.
+        /// The keys that got EXPORT from `kmsd allow-export` (`AllowedExports`).
         case allowedExports = "allowed-exports"
         /// Written to see whether writing works.
         case writeProbe = "write-probe"

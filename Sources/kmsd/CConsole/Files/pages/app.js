@@ -8,13 +8,12 @@ import { backTo, facts, field, heading, later, name, notify, panel, reloadPage, 
 import { groupPicker } from "../picker.js";
 import { mayChange } from "../session.js";
 import { rows } from "../table.js";
-import { actions, grant, permissionField, state } from "./apps.js";
+import { actions, grant, permissionField, state, usePermissions } from "./apps.js";
 import { latest } from "./audit.js";
 
 /** What an app may do in a group, as people think of it; the API has a word for each. */
 const permissions = [
-  { title: "Use keys", words: ["SIGN", "VERIFY", "ENCRYPT", "DECRYPT", "WRAPKEY", "UNWRAPKEY", "DERIVEKEY", "AGREEKEY", "MACGENERATE",
-    "MACVERIFY", "MASKDECRYPT", "ENCAPSULATE", "DECAPSULATE", "CALCULATE_DIGEST"] },
+  { title: "Use keys", words: usePermissions },
   { title: "Export keys", words: ["EXPORT"] },
   { title: "Create objects", words: ["CREATE_SOBJECTS", "COPY_SOBJECTS", "TRANSFORM"] },
   { title: "Change and delete objects", words: ["MANAGE", "ROTATE_SOBJECTS", "ACTIVATE_SOBJECTS", "REVOKE_SOBJECTS", "REVERT_SOBJECTS",

@@ -57,16 +57,25 @@ export function actions(app, changed, gone) {
   ]);
 }
 
-/** The choice of permissions for an app that joins a group. It suggests what a TLS server needs. */
-export const permissionField = () => field("Permissions", select({ name: "permissions" }, [["sign", "Sign only"], ["all", "All permissions"]]),
-  "A TLS server only needs to sign. You can grant individual permissions on the app's page.");
+/** The permissions to use keys. With CREATE_SOBJECTS, they are what `kmsctl app create` grants for a group's name alone. */
+export const usePermissions = ["SIGN", "VERIFY", "ENCRYPT", "DECRYPT", "WRAPKEY", "UNWRAPKEY", "DERIVEKEY", "AGREEKEY", "MACGENERATE",
+  "MACVERIFY", "MASKDECRYPT", "ENCAPSULATE", "DECAPSULATE", "CALCULATE_DIGEST"];
+
+/** The choice of permissions for an app that joins a group. */
+export const permissionField = () => field("Permissions",
+  select({ name: "permissions" }, [["use", "Use and create keys"], ["sign", "Sign only"], ["all", "All permissions"]]),
+  "A TLS server only needs to sign. All permissions include export and deletion. You can grant individual permissions on the app's page.");
 
 /**
  * The value of `add_groups` for a form with a `permissionField`.
  * @param {string} group
  * @param {FormData} form
  */
-export const grant = (group, form) => (form.get("permissions") === "all" ? [group] : { [group]: ["SIGN"] });
+export function grant(group, form) {
+  const choice = form.get("permissions");
+  if (choice === "all") return [group];
+  return { [group]: choice === "sign" ? ["SIGN"] : [...usePermissions, "CREATE_SOBJECTS"] };
+}
 
 /** @param {() => unknown} done */
 async function add(done) {

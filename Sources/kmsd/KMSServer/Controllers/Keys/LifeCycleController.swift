@@ -135,7 +135,7 @@ struct LifeCycleController {
                 throw KMSError.noSuchObject
             }
             var links = record.object.links ?? ObjectLinks()
-            try inheritAllowedExport(from: kid, to: copy, in: db)
+            try AllowedExports.inherit(from: kid, to: copy, in: db)
             links.copiedTo = ((links.copiedTo ?? []) + [copy.kid].compactMap(\.self)).suffix(100)
             record.object.links = links
             try KeyStore.update(record, in: db)
@@ -145,13 +145,6 @@ struct LifeCycleController {
         }
         if let kid { core.keys.forget(kid) }
         return try .json(object, status: .created)
-    }
-
-    /// `kmsd allow-export --undo` also covers a key that inherits EXPORT from one of its keys.
-    private func inheritAllowedExport(from parent: String, to key: Sobject, in db: Database) throws {
-        guard key.keyOps.contains(.export), let kid = key.kid else { return }
-        let allowed = try ExportStore.allowed(in: db)
-        if allowed.contains(parent) { try ExportStore.setAllowed(allowed.union([kid]), in: db) }
     }
 
     private func again(_ source: StoredValue) -> @Sendable () throws -> KeyMaterial {
@@ -184,7 +177,7 @@ struct LifeCycleController {
             let snapshot = try AuditSnapshot(record.object.settled)
             var links = record.object.links ?? ObjectLinks()
             links.replacement = new.kid
-            try inheritAllowedExport(from: kid, to: new, in: db)
+            try AllowedExports.inherit(from: kid, to: new, in: db)
             record.object.links = links
             for key in [PKCS11Metadata.label, PKCS11Metadata.publicLabel] { record.object.customMetadata?[key] = nil }
             if new.hasKey(of: old) { record.object.customMetadata = record.object.metadataWithoutID }
