@@ -1025,6 +1025,7 @@ paths:
     post:
       tags: [approvals]
       summary: Approve a request (reviewers only)
+      description: A user whose password an administrator chose gets 403, until the user has changed it.
       responses:
         '200':
           description: The updated approval request
@@ -1039,6 +1040,7 @@ paths:
     post:
       tags: [approvals]
       summary: Deny a request permanently (reviewers only)
+      description: A user whose password an administrator chose gets 403, until the user has changed it.
       responses:
         '200':
           description: The updated approval request
@@ -1228,6 +1230,7 @@ paths:
     put:
       tags: [keys]
       summary: Import a key, certificate, secret or opaque value
+      description: Without `key_ops`, a private or secret key gets no EXPORT, unlike in DSM.
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/ImportedObject' } } }
@@ -2780,7 +2783,7 @@ components:
       required: [question, level, subjects, detail]
       properties:
         kind: { type: string, description: Only a warning or a failure has one }
-        question: { type: string, enum: [serving, restart, renewal, failover, backup] }
+        question: { type: string, enum: [serving, restart, renewal, failover, backup, access] }
         level: { type: string, enum: [ok, unknown, warning, failure] }
         subjects: { type: array, items: { type: string } }
         detail: { type: string }

@@ -34,7 +34,7 @@ final class RealKMS {
         let passwordFile = try folder.write(password, to: "password")
         let commands = [
             ["login", "--user", "admin@localhost", "--password-file", passwordFile], ["group", "create", "web"],
-            ["app", "create", "web", "--group", "web"],
+            ["app", "create", "web", "--group", "web=ALL"],
             ["app", "show-key", "web", "--output", folder.path + "/api-key"],
         ]
         for words in commands {

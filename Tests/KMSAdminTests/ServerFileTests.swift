@@ -32,11 +32,32 @@ struct ServerFileTests {
         let slot = try second.connection.target(key: second.apiKey, proxy: ProxySettings()).slot
         #expect(slot.tls.pins == ["pin"] && slot.tls.serverName == "kms.example")
         #expect(slot.tls.authorities == Array("PEM".utf8) && !slot.tls.addsSystemAuthorities)
-        #expect([second.apiKey.text, second.setupKey.text] == [Self.key, Self.setupKey])
+        #expect([second.apiKey.text, second.setupKey?.text] == [Self.key, Self.setupKey])
         // The second endpoint is a standby, which would lose a change.
         #expect(slot.endpoints == ["https://a.example"])
         #expect(second.settings.contains("endpoint_choice = \"first_healthy\""))
         #expect(second.isForSameApp(as: Secret(Self.key)) && !second.isForSameApp(as: Secret(Self.setupKey)))
+    }
+
+    @Test func aUsedFileHoldsNoCredential() throws {
+        let folder = try ConfigurationFolder()
+        let path = try folder.write(Self.text)
+        #expect(try ServerFile(path: path).removeCredentials())
+        let text = String(decoding: try GivenFile(path: path).bytes, as: UTF8.self)
+        #expect(!text.contains(Self.key) && !text.contains(Self.setupKey) && ServerFile.exists(at: path, for: "web1"))
+        let used = try ServerFile(path: path, installedKeys: [Secret(Self.setupKey), Secret(Self.key)])
+        #expect(try used.apiKey.text == Self.key && used.setupKey == nil && used.settings == file(Self.text).settings)
+        expect(refusal: "holds no credential") { try ServerFile(path: path, installedKeys: [Secret(Self.setupKey)]) }
+        withExtendedLifetime(folder) {}
+    }
+
+    @Test func aFileThatWasReplacedMeanwhileKeepsItsCredentials() throws {
+        let folder = try ConfigurationFolder()
+        let old = try ServerFile(path: folder.write(Self.text, to: "web1.kms"))
+        let path = try folder.write(Self.text.replacing(Self.setupKey, with: Self.key), to: "web1.kms")
+        expect(refusal: "has changed") { try old.removeCredentials() }
+        #expect(try ServerFile(path: path).setupKey?.text == Self.key)
+        withExtendedLifetime(folder) {}
     }
 
     @Test(arguments: [

@@ -35,7 +35,7 @@ def test_keys_password_and_audit_log_move(binaries, emulated, tmp_path, order):
     try:
         writer.start()
         writer.run_kmsctl("group", "create", "web")
-        writer.run_kmsctl("app", "create", "web1", "--group", "web")
+        writer.run_kmsctl("app", "create", "web1", "--group", "web=ALL")
         writer.run_kmsctl("app", "show-key", "web1", "--output", writer.api_key_file)
         writer.run_kmsctl("key", "generate", "schlüssel", "--type", "ec", "--group", "web")
         writer.run_kmsctl(*doctor)

@@ -25,6 +25,8 @@ def people(admin, kms, name, tmp_path):
         session = tmp_path / who / "session.json"
         found[who] = type(admin)(admin.binary, **admin.environment | {"KMSCTL_SESSION": str(session)})
         found[who].done("login", "--user", email, "--password-file", password)
+        own = ("--current-password-file", password, "--password-file", "-")
+        found[who].done("password", *own, input=b"a password of their own")
         found[who].email = email
     members = ("--approver", found["first"].email, "--approver", found["second"].email)
     made = admin.done("group", "update", name, *members, "--json").json

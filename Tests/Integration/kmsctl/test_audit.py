@@ -24,7 +24,7 @@ def own_kms(binaries, tmp_path_factory):
     server.initialize()
     server.start()
     server.run_kmsctl("group", "create", server.group)
-    server.run_kmsctl("app", "create", server.app, "--group", server.group)
+    server.run_kmsctl("app", "create", server.app, "--group", f"{server.group}=ALL")
     server.run_kmsctl("app", "show-key", server.app, "--output", server.api_key_file)
     yield server
     server.stop()
@@ -183,7 +183,7 @@ def test_a_reader_of_one_group_is_told_what_it_lacks(own_kms, key):
 def test_deleted_apps_and_keys_have_names(own_kms):
     file = own_kms.directory / "leaver's key"
     for _ in range(2):
-        own_kms.run_kmsctl("app", "create", 'the "leaver"', "--group", own_kms.group)
+        own_kms.run_kmsctl("app", "create", 'the "leaver"', "--group", f"{own_kms.group}=ALL")
         own_kms.run_kmsctl("app", "show-key", 'the "leaver"', "--output", file)
         own_kms.run_kmsctl("key", "generate", "their key", "--type", "ec", "--manageable", "--api-key-file", file)
         own_kms.run_kmsctl("key", "delete", "their key", "--yes", "--api-key-file", file)
@@ -292,7 +292,7 @@ def test_following_for_people(own_kms, key, follow):
 
 
 def test_following_ends_when_the_app_is_gone(own_kms, follow):
-    own_kms.run_kmsctl("app", "create", "short-lived", "--group", own_kms.group)
+    own_kms.run_kmsctl("app", "create", "short-lived", "--group", f"{own_kms.group}=ALL")
     file = own_kms.directory / "short-lived"
     own_kms.run_kmsctl("app", "show-key", "short-lived", "--output", file)
     follower = follow("--limit", "1", "--api-key-file", file)

@@ -183,7 +183,7 @@ def test_signature(doctor, admin, kms, name):
 @pytest.mark.slow
 def test_app_without_keys(doctor, admin, name, tmp_path):
     admin.done("group", "create", name)
-    admin.done("app", "create", name, "--group", name)
+    admin.done("app", "create", name, "--group", f"{name}=ALL")
     admin.done("app", "show-key", name, "--output", tmp_path / "key")
     failed(doctor("--json", api_key=f"file:{tmp_path / 'key'}"), "signature", 5, "key import")
 

@@ -41,7 +41,7 @@ server list
 server remove web1 --yes
 server remove web1 --yes --if-exists
 app update till --group other=SIGN --default-group other --address 10.0.0.0/8 --description e --disable-login
-app update till --group other --remove-group shop --address any --enable-login
+app update till --group other=ALL --remove-group shop --address any --enable-login
 app show-key till --output {folder}/api-key
 app reset-key till --keep-old 1h --output {folder}/api-key
 key generate a --type rsa --size 2048 --operations SIGN,DECRYPT --exportable --manageable --group shop

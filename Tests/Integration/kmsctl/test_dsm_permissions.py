@@ -44,7 +44,7 @@ def shell(binaries, kms, dsm, tmp_path):
 
 def test_the_proof(shell, tmp_path):
     assert "--endpoint URL --api-key-file" in shell("kmsctl doctor --full", fails=True)
-    shell("kmsctl group create probe; kmsctl app create probe --group probe")
+    shell("kmsctl group create probe; kmsctl app create probe --group probe=ALL")
     shell("kmsctl app show-key probe --output probe.key; kmsctl logout")
     steps = json.loads(shell(code_block("dsm.md", "doctor").strip() + " --json 2>/dev/null"))["steps"]
     passed = [step["step"] for step in steps if step["state"] == "ok"]

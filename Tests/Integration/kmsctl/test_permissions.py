@@ -86,7 +86,7 @@ def test_the_token_of_another_app(admin, kms, name, tmp_path):
     slots = [f'api_endpoint = "{kms.url}"\nca_certs_file = "{kms.ca_file}"\n']
     for label, group in (("First", kms.group), ("Second", name)):
         key = tmp_path / label
-        admin.done("app", "create", f"{name}-{label}", "--group", group)
+        admin.done("app", "create", f"{name}-{label}", "--group", f"{group}=ALL")
         admin.done("app", "show-key", f"{name}-{label}", "--output", key)
         slots.append(f'[[slot]]\nlabel = "{label}"\napi_key = "file:{key}"\n')
     configuration = tmp_path / "two.conf"

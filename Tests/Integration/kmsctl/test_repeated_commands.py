@@ -16,7 +16,8 @@ def changes(admin, *command) -> list[bool]:
     [
         ("group create {name} --description d", ["--description e"]),
         ("app create {name} --group web=SIGN", ["--group web=VERIFY", "--group web", "--description e"]),
-        ("app create {name} --group web", ["--description e"]),
+        ("app create {name} --group web", ["--group web=ALL", "--description e"]),
+        ("app create {name} --group web=ALL", ["--description e"]),
         ("key generate {name} --type ec --group web", ["--curve P-384", "--exportable", "--type rsa", "--id 01"]),
         ("key generate {name} --type rsa --group web", ["--size 3072", "--padding pss"]),
         ("key import {name} --file {key} --group web", ["--file {other}", "--manageable"]),

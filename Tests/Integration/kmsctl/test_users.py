@@ -66,8 +66,9 @@ def test_update_of_an_app(kms, tmp_path):
     kms.run_kmsctl("app", "show-key", "changing", "--output", key)
     generate = ("key", "generate", "of-app", "--type", "ec", "--manageable", "--api-key-file", key)
     kms.run_kmsctl("app", "update", "changing", "--group", f"{kms.group}=SIGN,VERIFY")
-    assert kms.run_kmsctl(*generate, check=False).returncode == 1
     kms.run_kmsctl("app", "update", "changing", "--group", kms.group)
+    assert kms.run_kmsctl(*generate, check=False).returncode == 1
+    kms.run_kmsctl("app", "update", "changing", "--group", f"{kms.group}=ALL")
     kms.run_kmsctl(*generate)
     kms.run_kmsctl("key", "delete", "of-app", "--yes")
     kms.run_kmsctl("app", "update", "changing", "--address", "192.0.2.0/24", "--address", "::1")

@@ -17,7 +17,7 @@ LISTING_SECONDS = 2.5
 def second_app(kms, tmp_path):
     """An app whose API key a test may replace, and the file that NGINX reads it from."""
     name, pin_file = "replaced.aserracorp.com", tmp_path / "api-key"
-    kms.run_kmsctl("app", "create", name, "--group", kms.group)
+    kms.run_kmsctl("app", "create", name, "--group", f"{kms.group}=ALL")
     kms.run_kmsctl("app", "show-key", name, "--output", pin_file)
     yield name, pin_file
     kms.run_kmsctl("app", "delete", name, "--yes")

@@ -38,7 +38,7 @@ class Site:
         self.server.configure(ec=ec_by_label(kms))
 
     def _create(self, app: str):
-        self.kms.run_kmsctl("app", "create", app, "--group", self.kms.group)
+        self.kms.run_kmsctl("app", "create", app, "--group", f"{self.kms.group}=ALL")
         self.kms.run_kmsctl("app", "show-key", app, "--output", self.key_file)
 
     def reset(self, traffic: Traffic):

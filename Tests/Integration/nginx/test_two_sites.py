@@ -18,7 +18,7 @@ NAME = "second-site"
 def other_key_file(kms, tmp_path):
     """The API key of an app that sees one key, which the first app does not."""
     kms.run_kmsctl("group", "create", NAME)
-    kms.run_kmsctl("app", "create", NAME, "--group", NAME)
+    kms.run_kmsctl("app", "create", NAME, "--group", f"{NAME}=ALL")
     kms.run_kmsctl("app", "show-key", NAME, "--output", tmp_path / "other-key")
     kms.run_kmsctl("key", "generate", NAME, "--type", "ec", "--group", NAME)
     yield tmp_path / "other-key"

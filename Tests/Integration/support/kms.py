@@ -103,7 +103,7 @@ class KMS(Server):
 
     def populate(self, authority: Authority):
         self.run_kmsctl("group", "create", self.group)
-        self.run_kmsctl("app", "create", self.app, "--group", self.group)
+        self.run_kmsctl("app", "create", self.app, "--group", f"{self.group}=ALL")
         self.run_kmsctl("app", "show-key", self.app, "--output", self.api_key_file)
         self.rsa_private_key = make_rsa_key(self.directory / "rsa.pem")
         self.run_kmsctl("key", "import", RSA_KEY, "--file", self.rsa_private_key, "--group", self.group)

@@ -65,7 +65,7 @@ class Slots:
         text = toml({"api_endpoint": kms.url, "ca_certs_file": str(kms.ca_file)})
         for label, serial in (("Test", "1111"), ("Production", "2222")):
             kms.run_kmsctl("group", "create", label)
-            kms.run_kmsctl("app", "create", label, "--group", label)
+            kms.run_kmsctl("app", "create", label, "--group", f"{label}=ALL")
             api_key = kms.json("app", "show-key", label)["api_key"]
             text += "[[slot]]\n" + toml({"label": label, "serial_number": serial, "api_key": api_key})
         groups = {one["name"]: one["group_id"] for one in kms.json("group", "list")}

@@ -28,7 +28,7 @@ class AgentKMS:
         self.api_key_file = directory / "agent-api-key"
         self._context = client_context(kms.ca_file)
         kms.run_kmsctl("group", "create", GROUP)
-        kms.run_kmsctl("app", "create", APP, "--group", GROUP)
+        kms.run_kmsctl("app", "create", APP, "--group", f"{GROUP}=ALL")
         kms.run_kmsctl("app", "show-key", APP, "--output", self.api_key_file)
 
     @property

@@ -64,14 +64,14 @@ def test_an_app_that_lost_its_group(agent_kms, agent, api, host):
     agent.watch(*keyval(host))
     agent.wait_for("loaded")
     entry = api.zones[ZONE][host]
-    agent_kms.kms.run_kmsctl("app", "update", APP, "--group", "elsewhere", "--default-group", "elsewhere")
+    agent_kms.kms.run_kmsctl("app", "update", APP, "--group", "elsewhere=ALL", "--default-group", "elsewhere")
     agent_kms.kms.run_kmsctl("app", "update", APP, "--remove-group", GROUP)
     try:
         agent.look_now()
         agent.wait_for("failed", host=host)
         looks(agent, api)
     finally:
-        agent_kms.kms.run_kmsctl("app", "update", APP, "--group", GROUP, "--default-group", GROUP)
+        agent_kms.kms.run_kmsctl("app", "update", APP, "--group", f"{GROUP}=ALL", "--default-group", GROUP)
     agent.wait_for("unchanged", host=host)
     assert api.zones[ZONE][host] == entry and not agent.events("removed")
     assert agent.stop() == 0

@@ -120,7 +120,7 @@ def test_approvers_whose_password_an_administrator_chose(visitor, kms):
     new, settled = Person(kms, "ACCOUNTMEMBER", keeps_password=True), Person(kms, "ACCOUNTMEMBER")
     group = kms.ask("POST", "/sys/v1/groups", {"name": "root-ca"})["group_id"]
     page = visitor.page
-    warning = page.get_by_text(f"An administrator chose the password of {new.email}, and could vote")
+    warning = page.get_by_text(f"An administrator chose the password of {new.email}, so they cannot vote")
     visitor.go(f"groups/{group}", "root-ca")
     visitor.click("Require approvals")
     for person in (new, settled):

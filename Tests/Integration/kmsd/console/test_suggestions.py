@@ -33,9 +33,9 @@ def app_named(kms, name: str) -> dict:
     return app
 
 
-def test_an_app_only_signs_unless_more_is_chosen(visitor, kms):
+def test_an_app_gets_kmsctls_default_unless_another_is_chosen(visitor, kms):
     page = visitor.page
-    for name, permissions in (("signer", None), ("manager", "All permissions")):
+    for name, permissions in (("signer", "Sign only"), ("usual", None), ("manager", "All permissions")):
         create_app(visitor, name, permissions)
         page.get_by_role("button", name="I have saved it").click()
     assert "EXPORT" in app_named(kms, "manager")["groups"][kms.group_id]
@@ -44,8 +44,11 @@ def test_an_app_only_signs_unless_more_is_chosen(visitor, kms):
     page.get_by_role("button", name="Add a group").click()
     page.get_by_label("Group", exact=True).select_option(label="blog")
     page.get_by_role("button", name="Save", exact=True).click()
-    expect(page.get_by_role("row", name="blog")).to_contain_text("SIGN")
-    assert list(app_named(kms, "signer")["groups"].values()) == [["SIGN"], ["SIGN"]]
+    expect(page.get_by_role("row", name="blog")).to_contain_text("Use keys")
+    kms.run_kmsctl("app", "create", "bare", "--group", kms.group)
+    default = sorted(app_named(kms, "bare")["groups"][kms.group_id])
+    assert sorted(app_named(kms, "usual")["groups"][kms.group_id]) == default
+    assert sorted(map(sorted, app_named(kms, "signer")["groups"].values())) == [default, ["SIGN"]]
 
 
 def download_reference(visitor) -> tuple[str, bytes]:

@@ -1,12 +1,15 @@
 """`kmsd allow-export`: the only way to add EXPORT to an existing key, with a running or a stopped server."""
 
 import base64
+import re
+from contextlib import closing
 
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 
 from kmsd_api import REST
+from kmsd_checks.fake_clock import own_clock
 from kmsd_checks.steady_work import KEYS, Work
 from processes import clean_environment, output_of, run, wait_until
 
@@ -20,7 +23,7 @@ def allow_export(kms, *arguments, status: int = 0, **environment: str) -> list[s
     env = clean_environment(**environment)
     result = run(kms.program, "allow-export", "--data", kms.data, *arguments, env=env, check=False)
     assert result.returncode == status, output_of(result)
-    return output_of(result).splitlines()
+    return [re.sub(r"^(expires: +)\S+Z$", r"\1TIME", line) for line in output_of(result).splitlines()]
 
 
 def record_count(kms) -> int:
@@ -65,6 +68,7 @@ def test_a_running_server_honors_the_change_and_its_undo(kms, web):
     assert allow_export(kms, "--key", "site") == [
         'EXPORT added:   "site"',
         "keys:           1 changed, 0 unchanged",
+        "expires:        TIME",
         'can export:     app "web"',
     ]
     after = show(web, "site")
@@ -90,6 +94,7 @@ def test_a_running_server_honors_the_change_and_its_undo(kms, web):
     assert sorted((record["message"], record["severity"], record["group_ids"]) for record in records) == [
         ('kmsd allow-export --undo removed EXPORT from "site"', "INFO", [before["group_id"]]),
         ('kmsd allow-export added EXPORT to "site"', "WARNING", [before["group_id"]]),
+        ('kmsd allow-export renewed EXPORT of "site"', "WARNING", [before["group_id"]]),
     ]
     assert kms.verify().endswith("all is well")
 
@@ -110,7 +115,7 @@ def test_selection_and_listed_apps(kms, web):
     changed = ("aes", "opaque", "secret", "site")
     summary = ["keys:           4 changed, 1 unchanged", 'can export:     app "mover"', 'can export:     app "web"']
     lines = allow_export(kms, "--group", "web", "--key", "site", "--key", site["kid"])
-    assert lines == [f'EXPORT added:   "{name}"' for name in changed] + summary
+    assert lines == [f'EXPORT added:   "{name}"' for name in changed] + [summary[0], "expires:        TIME", *summary[1:]]
     assert record_count(kms) == len(changed)
     for name in changed:
         export(web, name)
@@ -226,3 +231,27 @@ def test_undo_lists_and_closes_keys_that_left_the_group(kms, web):
     for name, status in {"site": 403, "moved": 403, "copy": 403, "exportable": 200}.items():
         export(admin, name, status)
     admin.close()
+
+
+def test_it_expires_after_a_day_also_in_a_restored_backup(kms, web, new_kms, tmp_path):
+    def is_exportable(server) -> bool:
+        with closing(server.admin_session()) as admin:
+            return "EXPORT" in show(admin, "site")["key_ops"]
+
+    web.close()
+    allow_export(kms, "--key", "site")
+    restored, backup = new_kms("restored", initialize=False), tmp_path / "backup"
+    run(kms.program, "backup", "--data", kms.data, backup)
+    run(kms.program, "restore", "--data", restored.data, "--master-key-file", kms.data / "master.key", backup)
+    with own_clock(kms, tmp_path) as clock:
+        clock.advance(86_400 - 600)
+        with closing(kms.admin_session()) as admin:
+            export(admin, "site")
+        clock.advance(600)
+        wait_until(lambda: not is_exportable(kms), "the expiry")
+        restored.environment = restored.environment | clock.environment
+        restored.start()
+        with closing(restored.admin_session()) as admin:
+            export(admin, "site", 403)
+        wait_until(lambda: not is_exportable(restored), "the expiry in the restored data")
+    assert not is_exportable(kms) and kms.verify().endswith("all is well")

@@ -25,7 +25,7 @@ def app(kms, directory: Path, *, key: str) -> str:
     name = f"slot-{secrets.token_hex(8)}"
     file = directory / name
     kms.run_kmsctl("group", "create", name)
-    kms.run_kmsctl("app", "create", name, "--group", name)
+    kms.run_kmsctl("app", "create", name, "--group", f"{name}=ALL")
     kms.run_kmsctl("app", "show-key", name, "--output", file)
     kms.run_kmsctl("key", "generate", key, "--type", "ec", "--curve", "P-256", "--group", name)
     return f"file:{file}"

@@ -24,7 +24,7 @@ def subject(binaries, kms, tmp_path_factory) -> stage.Subject:
     directory = tmp_path_factory.mktemp("conformance")
     api_key_file = directory / "api-key"
     kms.run_kmsctl("group", "create", GROUP)
-    kms.run_kmsctl("app", "create", APP, "--group", GROUP)
+    kms.run_kmsctl("app", "create", APP, "--group", f"{GROUP}=ALL")
     kms.run_kmsctl("app", "show-key", APP, "--output", api_key_file)
     configuration = write_configuration(directory / "kms-pkcs11.conf", kms.ca_file)
     return stage.Subject(

@@ -115,7 +115,7 @@ def site(kms, binaries, tmp_path_factory) -> Site:
     directory = tmp_path_factory.mktemp("faults")
     pin_file = directory / "api-key"
     kms.run_kmsctl("group", "create", GROUP)
-    kms.run_kmsctl("app", "create", APP, "--group", GROUP)
+    kms.run_kmsctl("app", "create", APP, "--group", f"{GROUP}=ALL")
     kms.run_kmsctl("app", "show-key", APP, "--output", pin_file)
     for name, operations in ((SIGNING, "SIGN,VERIFY"), (OTHER, "SIGN,VERIFY"), (DECRYPTING, "DECRYPT,ENCRYPT")):
         kms.run_kmsctl(

@@ -42,7 +42,7 @@ def fuzzed_kms(request, binaries, tmp_path):
     server.start()
     try:
         server.run_kmsctl("group", "create", server.group)
-        server.run_kmsctl("app", "create", server.app, "--group", server.group)
+        server.run_kmsctl("app", "create", server.app, "--group", f"{server.group}=ALL")
         server.run_kmsctl("app", "show-key", server.app, "--output", server.api_key_file)
         yield server
     finally:

@@ -23,7 +23,7 @@ class Site:
         self.context = FaultServer.certified(authority.issue(public_half(key), "traffic-front", "localhost"), key)
         self.ca_file = authority.certificate
         kms.run_kmsctl("group", "create", GROUP)
-        kms.run_kmsctl("app", "create", APP, "--group", GROUP)
+        kms.run_kmsctl("app", "create", APP, "--group", f"{GROUP}=ALL")
         kms.run_kmsctl("app", "show-key", APP, "--output", directory / "api-key")
         self.pin = (directory / "api-key").read_text().strip()
         self.make(self.key)

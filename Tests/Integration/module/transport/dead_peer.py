@@ -45,7 +45,7 @@ def main():
     kms.start()
     try:
         kms.run_kmsctl("group", "create", kms.group)
-        kms.run_kmsctl("app", "create", kms.app, "--group", kms.group)
+        kms.run_kmsctl("app", "create", kms.app, "--group", f"{kms.group}=ALL")
         kms.run_kmsctl("app", "show-key", kms.app, "--output", kms.api_key_file)
         kms.run_kmsctl("key", "generate", "key", "--type", "ec", "--curve", "P-256", "--group", kms.group)
         settings = write_configuration(

@@ -1,9 +1,12 @@
 """`kmsctl nginx adopt` without renewal."""
 
 import itertools
+import json
 import os
 import re
+import shlex
 import socket
+import tomllib
 
 import pytest
 from any_backend import NAMES, environment
@@ -34,12 +37,16 @@ def test_two_commands_and_the_way_back(web):
     assert ": signed" in web("check")
     assert "still on disk" in output and "kmsctl key rotate" in output and web.uses_kms()
     assert site.read_text() == re.sub(f"{HOST}.(key|crt)", "kms/app-aserracorp-com.pem", text)
+    used = web.file.read_text()
+    assert "credentials have been removed" in output and web.settings.with_name("api-key").read_text() not in used
+    assert not {"api_key", "setup_api_key"} & tomllib.loads(used).keys()
     assert "unchanged" in web.adopt(web.file)
     assert (len(web.keys()), web.reloads()) == (1, 1)
     with web.traffic():
         web.adopt("--undo")
     assert web.snapshot() == before and not web.uses_kms()
-    web.adopt(web.file)
+    assert f"`kmsctl server add {web.name}`" in web.adopt(web.file, code=2)
+    web.adopt(web.enroll())
     assert len(web.keys()) == 1 and web.uses_kms()
     web.add_site("b.test")
     assert "the server file can no longer import keys" in web.adopt(web.file, code=4)
@@ -278,3 +285,26 @@ def test_a_deleted_key_has_left_its_chain_in_another_group(web):
     web.kms.run_kmsctl(*advice.split(), "--yes")
     web.adopt(web.enroll())
     assert "left-example-com-cert" in [one["name"] for one in web.kms.json("key", "list", "--group", web.name)]
+
+
+@kmsd
+def test_status_names_who_can_export_or_delete_a_sites_key(web):
+    def findings() -> dict:
+        answers = json.loads(web.kms.run_kmsctl("status", "--json", "--state=none", check=False).stdout)["answers"]
+        found = [one for answer in answers if answer["question"] == "access" for one in answer["findings"]]
+        return {one["kind"]: one for one in found if {key, app} & set(one["subjects"])}
+
+    web.add_site(f"{web.name}.test")
+    web.start()
+    web.adopt(web.enroll())
+    (key,), app = web.keys(), f"{web.name} tool"
+    web.kms.run_kmsctl("app", "create", app, "--group", web.name)
+    assert findings() == {}
+    run(web.binaries.kmsd, "allow-export", "--data", web.kms.data, "--key", key)
+    assert findings().keys() == {"key-exportable"}
+    web.kms.run_kmsctl("app", "update", app, "--group", f"{web.name}=ALL")
+    found = findings()
+    assert {kind: one["subjects"] for kind, one in found.items()} == {"app-can-delete": [app], "key-exportable": [key]}
+    for one in found.values():
+        web.kms.run_kmsctl(*shlex.split(re.search("`kmsctl (.*)`", one["remedy"])[1].replace("KEY", key)))
+    assert findings() == {} and web.uses_kms(f"{web.name}.test")

@@ -42,7 +42,7 @@ def test_a_rebuilt_server(web):
 def test_a_lost_file(web, lost):
     before = web.snapshot()
     (web.folder / lost).unlink()
-    assert f"{HOST}: repaired" in web.adopt(web.file)
+    assert f"{HOST}: repaired" in web.adopt(web.enroll())
     assert web.snapshot() == before and web.uses_kms()
 
 

@@ -28,7 +28,7 @@ def row(web) -> dict:
     return {row["name"]: row for row in web.kms.json("server", "list")}.get(web.name, {})
 
 
-def test_after_the_setup_the_file_only_signs(web):
+def test_after_the_setup_a_copy_of_the_file_only_signs(web):
     web.add_site()
     web.start()
     assert web.enroll().stat().st_mode & 0o777 == 0o600 and "import_until" in row(web)
@@ -40,8 +40,10 @@ def test_after_the_setup_the_file_only_signs(web):
     web.add_site("b.test")
     assert f"kmsctl server add {web.name}" in web.adopt(web.file, code=4)
     assert "kmsctl server add" in web.adopt(code=1)
-    web.adopt(web.enroll())
-    assert credentials(web)[0] == signing and web.uses_kms("b.test")
+    web.enroll()
+    assert credentials(web)[0] == signing
+    web.adopt(web.file)
+    assert web.uses_kms("b.test")
     assert len(web.kms.json("server", "remove", web.name, "--yes")["remaining_keys"]) == 2
     assert status(web, signing) == 401 and not row(web)
 
@@ -90,7 +92,25 @@ def test_no_secret_is_in_an_argument_a_log_or_a_temporary_file(web, pebble):
     trace = web.folder / "trace"
     strace = ("strace", "-fyv", "-s", "100000", "-o", trace, "-e", "trace=execve,write,writev,pwrite64")
     command = web.command("adopt", web.enroll(), "--yes", *web.renewal(pebble))
-    run(*strace, *command, env=web.env | {"KMS_PKCS11_LOG": "debug"})
     secrets = [*credentials(web), (web.root / f"{HOST}.key").read_text().splitlines()[1]]
+    run(*strace, *command, env=web.env | {"KMS_PKCS11_LOG": "debug"})
     (line,) = (line for line in trace.read_text().splitlines() if any(secret in line for secret in secrets))
     assert re.search(r"write\(\d+<.*/etc/api-key>", line)
+
+
+def test_only_a_successful_run_with_a_writable_file_removes_the_credentials(web):
+    web.add_site()
+    web.start()
+    content = web.enroll().read_bytes()
+    web("adopt", web.file, "--dry-run")
+    web.adopt(web.file, "--site", "other.test", code=5)
+    web.file.chmod(0o400)
+    assert f"{web.file} is read-only" in web.adopt(web.file)
+    for name in ("-", "/dev/stdin"):
+        assert "delete every copy" in output_of(run(*web.command("adopt", "--yes", name), env=web.env, input=content))
+    assert web.file.read_bytes() == content
+    web.file.chmod(0o600)
+    signing, link = credentials(web)[0], web.folder / "link"
+    link.symlink_to(web.file)
+    web.adopt(link)
+    assert signing not in web.file.read_text() and web.file.stat().st_mode & 0o777 == 0o600

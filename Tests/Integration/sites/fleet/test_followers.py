@@ -276,7 +276,11 @@ def test_a_joined_server_leaves(group, bought):
 
 @pytest.mark.slow
 def test_a_used_file_on_another_machine(group, bought):
-    assert "is used or has expired" in group.add_empty_server(bought).adopt(bought.file, "--no-timer")
+    other = group.add_empty_server(bought)
+    assert "holds no credential" in other.adopt(bought.file, "--no-timer", code=2)
+    copy = shutil.copy(bought.enroll(), other.folder / "copy.kms")
+    bought.adopt(bought.file, "--no-timer")
+    assert "is used or has expired" in other.adopt(copy, "--no-timer")
 
 
 @pytest.mark.slow

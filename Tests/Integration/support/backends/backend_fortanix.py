@@ -25,7 +25,7 @@ class Backend:
         self.server.start()
         if not self.pin:
             self.server.run_kmsctl("group", "create", "web")
-            self.server.run_kmsctl("app", "create", "www", "--group", "web")
+            self.server.run_kmsctl("app", "create", "www", "--group", "web=ALL")
             self.server.run_kmsctl("app", "show-key", "www", "--output", self.server.api_key_file)
             self.pin = self.server.api_key
 

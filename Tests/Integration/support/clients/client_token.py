@@ -44,7 +44,7 @@ def make_token(request, directory: Path, **configuration) -> ClientToken:
     name = f"client-{secrets.token_hex(8)}"
     key_file = directory / "client-api-key"
     kms.run_kmsctl("group", "create", name)
-    kms.run_kmsctl("app", "create", name, "--group", name)
+    kms.run_kmsctl("app", "create", name, "--group", f"{name}=ALL")
     kms.run_kmsctl("app", "show-key", name, "--output", key_file)
     if configuration.get("api_key") is True:
         configuration["api_key"] = f"file:{key_file}"

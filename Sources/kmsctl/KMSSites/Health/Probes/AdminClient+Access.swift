@@ -28,7 +28,7 @@ extension AdminClient {
     /// With kmsd, a default setup needs no listing of its keys.
     private func objects(onlyExportable: Bool) throws -> [Sobject] {
         guard onlyExportable, try isKmsd() else { return try all(Sobject.self) }
-        let filter: String = #"{"$and":[{"key_ops":{"$any":{"$eq":"EXPORT"}}},{"$not":{"obj_type":"CERTIFICATE"}}]}"#
+        let filter: String = #"{"$and":[{"key_ops":"EXPORT"},{"$not":{"obj_type":"CERTIFICATE"}}]}"#
         return try all(Sobject.self, where: [("filter", filter)])
     }
 }
