@@ -187,7 +187,8 @@ def standings(admin, web) -> list[str]:
 @both
 def test_reports_are_outside_input(group, admin, web, tmp_path):
     node, folder = leader_of(admin), f"kms-reports/{group.name}"
-    token, own = login(node, {"api_key": web.settings.with_name("api-key").read_text()})[1], f"{folder}/kms-server-{web.name}"
+    installed = tomllib.loads(web.file.read_text()) | {"api_key": web.settings.with_name("api-key").read_text()}
+    token, own = login(node, installed)[1], f"{folder}/kms-server-{web.name}"
     for path in (own, f"{own}2/host", f"{folder}/kms-renewer-{group.name}/host"):
         assert [node.send(method, path, {"report": ""}, token)[0] for method in ("PUT", "GET", "DELETE")] == [403] * 3
     assert "cannot see whether this KMS has a backup" in admin("status") and standings(admin, web) == ["current"]
