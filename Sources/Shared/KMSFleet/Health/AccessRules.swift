@@ -25,7 +25,8 @@ package enum AccessRules {
         var found: [Finding] = []
         for app in apps {
             for group in groups(deletableBy: app) where manageable.contains(group) {
-                let remedy: String = "Run `\(restriction(app, group))`. If the app needs further permissions, list them too."
+                let remedy: String =
+                    "Run `\(restriction(app, group))`. If the app needs further permissions, list them too."
                 found.append(Finding(.appCanDelete, of: app.name, "this app can delete a site's key", remedy: remedy))
             }
         }

@@ -79,8 +79,10 @@ package struct ServerFile {
         if let digest = try? text(Self.digestName) {
             guard let installed = try installedKeys.first(where: { try Self.digest(of: $0) == digest }) else {
                 throw CommandFailure(
-                    .input, "\(path) has been used, so it holds no credential, and this machine does not have that credential",
-                    remedy: "As the administrator, create a new file with `kmsctl server add \(try text("server").shellWord)`."
+                    .input,
+                    "\(path) has been used, so it holds no credential, and this machine does not have that credential",
+                    remedy:
+                        "As the administrator, create a new file with `kmsctl server add \(try text("server").shellWord)`."
                         + " Another machine needs its own name.")
             }
             (apiKey, setupKey) = (installed, nil)
@@ -113,9 +115,11 @@ package struct ServerFile {
 
     /// The credentials come last, so a truncated file is rejected.
     package var content: Secret {
-        let head = text(below: "# This file contains credentials. Use it with `kmsctl nginx adopt`, and then delete it.")
+        let head = text(
+            below: "# This file contains credentials. Use it with `kmsctl nginx adopt`, and then delete it.")
         return Secret(joining: [
-            Secret(head + "api_key = \""), apiKey, Secret("\"\nsetup_api_key = \""), setupKey ?? Secret(""), Secret("\"\n"),
+            Secret(head + "api_key = \""), apiKey, Secret("\"\nsetup_api_key = \""), setupKey ?? Secret(""),
+            Secret("\"\n"),
         ])
     }
 
@@ -137,9 +141,11 @@ package struct ServerFile {
             throw CommandFailure(.input, "\(path) has changed since it was read")
         }
         let used: String =
-            opened.text(below: "# `kmsctl nginx adopt` has used this file, and has removed its credentials. You can delete it.")
+            opened.text(
+                below: "# `kmsctl nginx adopt` has used this file, and has removed its credentials. You can delete it.")
             + "\(Self.digestName) = \"\(try Self.digest(of: apiKey))\"\n"
-        guard writeAll(used.utf8, to: descriptor), ftruncate(descriptor, off_t(used.utf8.count)) == 0, fsync(descriptor) == 0
+        guard writeAll(used.utf8, to: descriptor), ftruncate(descriptor, off_t(used.utf8.count)) == 0,
+            fsync(descriptor) == 0
         else { throw PrivateFile.failure(path) }
         return true
     }

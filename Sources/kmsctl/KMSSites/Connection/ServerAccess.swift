@@ -93,7 +93,8 @@ package struct ServerAccess {
         signing = session("the KMS rejects the server file's API key") { [slot] in
             try file.connect(with: file.apiKey, base: slot, options)
         }
-        importing = session("the server file can no longer import keys: it was used, replaced or has expired") { [slot] in
+        importing = session("the server file can no longer import keys: it was used, replaced or has expired") {
+            [slot] in
             try file.connectToImport(base: slot, options)
         }
     }
@@ -114,7 +115,8 @@ package struct ServerAccess {
             try importing.get().endImports()
         } catch let failure as CommandFailure where failure.isRefusal {
             imports = "This KMS lets the server file import keys until it expires."
-            command = " Run on the administrator's machine: kmsctl app delete \(ServerApps.setupName(of: file.name).shellWord)"
+            command =
+                " Run on the administrator's machine: kmsctl app delete \(ServerApps.setupName(of: file.name).shellWord)"
         } catch let failure as CommandFailure where failure.code == .unauthenticated {}
         return "\(imports) \(removeCredentials(from: file))\(command)"
     }

@@ -54,7 +54,9 @@ package struct AllowedExports: Sendable {
             SELECT CAST(substr(lines, instr(lines, ?1) + length(?1), 20) AS INTEGER)
             FROM (SELECT CAST(value AS TEXT) AS lines FROM setting WHERE name = ?2) WHERE instr(lines, ?1) > 0
             """
-        guard let seconds = try Int64.fetchOne(db, sql: sql, arguments: [kid + " ", SettingStore.Name.allowedExports.rawValue]),
+        guard
+            let seconds = try Int64.fetchOne(
+                db, sql: sql, arguments: [kid + " ", SettingStore.Name.allowedExports.rawValue]),
             case let end = Timestamp(seconds: seconds), end <= .now
         else { return false }
         return !isAwaited(since: try openRequests(in: db)[kid], end: end)
@@ -73,7 +75,9 @@ package struct AllowedExports: Sendable {
             try ApprovalStore.forEach(account: account, in: db) { record in
                 let path: Substring = record.operation.prefix { $0 != "?" }
                 guard record.status != .denied, path.hasSuffix("/export") || path.hasSuffix("/wrapkey") else { return }
-                if let start = try ApprovalStore.startTime(record.id, in: db), start.seconds < Timestamp.now.seconds - runSeconds {
+                if let start = try ApprovalStore.startTime(record.id, in: db),
+                    start.seconds < Timestamp.now.seconds - runSeconds
+                {
                     return
                 }
                 // The newest request comes first.

@@ -154,7 +154,8 @@ struct ApprovalController {
             guard review.reviewerIDs.contains(principal.id) else {
                 throw KMSError.forbidden("Requested operation is not allowed: others decide on this approval request")
             }
-            guard try ApproverStore.withAssignedPassword([principal.id], account: principal.acctID, in: db) == nil else {
+            guard try ApproverStore.withAssignedPassword([principal.id], account: principal.acctID, in: db) == nil
+            else {
                 throw KMSError.forbidden(
                     "Requested operation is not allowed: an administrator chose your password, so you cannot vote; "
                         + "change it with `kmsctl password` or in the console, and vote again")
