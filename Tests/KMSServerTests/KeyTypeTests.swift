@@ -53,7 +53,7 @@ struct KeyTypeTests {
                 #"{"name":"c","obj_type":"\#(type)","key_size":\#(asked),"value":"\#(base64(value))"}"#, app,
                 imported: true)
             #expect(again.keySize == bits && again.kcv == open.kcv)
-            #expect(again.keyOps.contains(.export))
+            #expect(!again.keyOps.contains(.export))
         }
     }
 

@@ -29,7 +29,8 @@ struct WrappingAPITests {
                 _ = try await kms.key(
                     #"{"name":"w\#(mode)","obj_type":"AES","value":"\#(wrapping)"}"#, app, imported: true)
                 _ = try await kms.key(
-                    #"{"name":"s\#(mode)","obj_type":"\#(type)","value":"\#(inside)"}"#, app, imported: true)
+                    #"{"name":"s\#(mode)","obj_type":"\#(type)","value":"\#(inside)","key_ops":["EXPORT"]}"#, app,
+                    imported: true)
                 let body =
                     #"{"key":{"name":"w\#(mode)"},"subject":{"name":"s\#(mode)"},"alg":"AES","mode":"\#(mode)"}"#
                 let answer = try await kms.post("wrapkey", body, app)
@@ -43,8 +44,11 @@ struct WrappingAPITests {
                 let object = try await kms.post("unwrapkey", unwrap, app)
                 #expect(object.status == 201, "\(object.text)")
                 let made = try object.json(Sobject.self)
-                #expect(made.origin == .external && made.links?.wrappingKey != nil && made.keyOps.contains(.export))
-                let value = try await kms.post("keys/export", #"{"name":"u\#(mode)"}"#, app).json(Sobject.self).value
+                #expect(made.origin == .external && made.links?.wrappingKey != nil)
+                #expect(made.keyOps.contains(.export) == (type == "SECRET"))
+                let exportable = unwrap.replacing(#""name":"u"#, with: #""key_ops":["EXPORT"],"name":"e"#)
+                try await kms.post("unwrapkey", exportable, app).expect(201)
+                let value = try await kms.post("keys/export", #"{"name":"e\#(mode)"}"#, app).json(Sobject.self).value
                 #expect(value?.base64EncodedString() == inside)
             }
         }
@@ -114,7 +118,8 @@ struct WrappingAPITests {
             func unwrap(_ mode: String) async throws -> TestKMS.Answer {
                 try await kms.post(
                     "unwrapkey",
-                    #"{"key":{"name":"w"},\#(mode),"wrapped_key":"\#(wrapped)","obj_type":"AES","name":"u"}"#, app)
+                    #"{"key":{"name":"w"},\#(mode),"wrapped_key":"\#(wrapped)","obj_type":"AES","name":"u","key_ops":["EXPORT"]}"#,
+                    app)
             }
             #expect(try await unwrap(mode.replacing("AAAA", with: "AAAB")).status == 400)
             #expect(try await unwrap(mode.replacing("SHA384", with: "SHA256")).status == 400)

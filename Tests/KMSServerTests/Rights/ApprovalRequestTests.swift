@@ -16,7 +16,10 @@ struct ApprovalRequestTests {
     ) async throws {
         try await TestKMS.run { kms in
             let board = try await Board(kms, required: required)
-            let request = #"{"name":"k","obj_type":"AES","value":"\#(value)","group_id":"\#(board.group)"}"#
+            let operations =
+                #""key_ops":["ENCRYPT","DECRYPT","WRAPKEY","UNWRAPKEY","DERIVEKEY","MACGENERATE","EXPORT"]"#
+            let request =
+                #"{"name":"k","obj_type":"AES","value":"\#(value)","group_id":"\#(board.group)",\#(operations)}"#
             let key = try await kms.ask(.put, "/crypto/v1/keys", request, as: board.admin).json(Sobject.self)
             try await body(board, "/crypto/v1/keys/\(try #require(key.kid))")
         }

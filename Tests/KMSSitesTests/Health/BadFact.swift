@@ -34,6 +34,7 @@ struct FindingKindTests {
             MachineRulesTests.badFacts.map(\.kind), KMSRulesTests.badFacts.map(\.kind),
             FleetRulesTests.badSites.map(\.kind), FleetRulesTests.badMachines.map(\.kind),
             SiteRulesTests.badFacts.map(\.fact.kind), RotationTests.badFacts.map(\.kind),
+            AccessRulesTests.badFacts.map(\.kind),
         ]
         // Only the command itself can fail as a whole. test_alarm_delivery.py has that case.
         #expect(

@@ -71,6 +71,7 @@ def test_no_secret_in_any_file(new_kms, rest_client, openssl_der):
     kids = {}
     for name, (obj_type, value) in values.items():
         body = {"name": f"{name}-object", "obj_type": obj_type, "value": base64.b64encode(value).decode()}
+        body["key_ops"] = ["EXPORT", "APPMANAGEABLE"] + ([] if obj_type == "SECRET" else ["SIGN", "VERIFY"])
         kids[name] = app.expect(201, "PUT", KEYS, body).json()["kid"]
         app.expect(200, "GET", f"{KEYS}/{kids[name]}/export")
     app.expect(204, "DELETE", f"{KEYS}/{kids['deleted']}")
