@@ -9,6 +9,7 @@ pytestmark = pytest.mark.slow
 
 KEYS = "/crypto/v1/keys"
 DATA = b"to be signed"
+EXPORTABLE = ["SIGN", "VERIFY", "EXPORT"]
 
 
 def put(app, name, obj_type, value, **more):
@@ -40,7 +41,7 @@ def test_rsa(app, openssl_der, tmp_path, bits):
     pem = openssl_der("genrsa", str(bits))
     public_pem = openssl_der("pkey", "-pubout", input=pem)
     for form, value in forms(openssl_der, pem).items():
-        answer = put(app, f"rsa-{bits}-{form}", "RSA", value)
+        answer = put(app, f"rsa-{bits}-{form}", "RSA", value, key_ops=EXPORTABLE)
         assert answer.status == 201, answer
         key = answer.json()
         assert (key["key_size"], key["public_only"], key["origin"]) == (bits, False, "External")
@@ -66,7 +67,8 @@ def test_ec(app, openssl_der, tmp_path, curve):
     pem = openssl_der("ecparam", "-genkey", "-noout", "-name", curve)
     public_pem = openssl_der("pkey", "-pubout", input=pem)
     for form, value in forms(openssl_der, pem).items():
-        key = put(app, f"{curve}-{form}", "EC", value).json()
+        assert "EXPORT" not in put(app, f"{curve}-{form}-default", "EC", value).json()["key_ops"]
+        key = put(app, f"{curve}-{form}", "EC", value, key_ops=EXPORTABLE).json()
         assert (key["elliptic_curve"], key["key_size"]) == CURVES[curve]
         check_signature(app, key["kid"], public_pem, tmp_path)
         exported = app.expect(200, "POST", f"{KEYS}/export", {"kid": key["kid"]}).json()

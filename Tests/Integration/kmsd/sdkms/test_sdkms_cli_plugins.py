@@ -126,8 +126,9 @@ def test_quorum(call, server, approved, tmp_path):
         return answer.json()["kid"]
 
     ec = stored("guarded ec", obj_type="EC", value=der)
-    aes = stored("guarded aes", obj_type="AES", value=value)
-    subject = stored("guarded subject", obj_type="AES", value=base64.b64encode(bytes(16)).decode())
+    operations = ["ENCRYPT", "DECRYPT", "WRAPKEY", "UNWRAPKEY", "DERIVEKEY", "MACGENERATE", "EXPORT", "APPMANAGEABLE"]
+    aes = stored("guarded aes", obj_type="AES", value=value, key_ops=operations)
+    subject = stored("guarded subject", obj_type="AES", value=base64.b64encode(bytes(16)).decode(), key_ops=operations)
     data, out = tmp_path / "data", tmp_path / "out"
     data.write_bytes(b"data")
 
