@@ -153,14 +153,16 @@ def test_a_revoked_approvers_key_file_is_kept(binaries, tmp_path):
 def test_an_approver_sees_the_change_with_names(admin, kms, people, name):
     _, first, second = people.values()
     change = ("--approver", first.email, "--approver", kms.app, "--required", "1", "--description", "it's $(new)")
-    hint = admin("group", "update", name, *change).err.partition("Request approval: kmsctl ")[2]
+    new = first.email.replace("first", "new")
+    admin.done("user", "create", new, "--password-file", kms.password_file)
+    hint = admin("group", "update", name, *change, "--approver", new).err.partition("Request approval: kmsctl ")[2]
     request = admin.done(*shlex.split(hint), "--json").json["request_id"]
     shown, listed = first.done("approval", "show", request), first.done("approval", "list")
     for part in (f'group "{name}"', f'removes approver user "{second.email}"', kms.admin):
         assert part in shown.out and part in listed.out
     for part in (f'adds approver app "{kms.app}"', "quorum: 2 of (", ") -> 1 of (", 'description: "it\'s $(new)"'):
         assert part in shown.out
-    assert second.email in shown.err and second.email in listed.err
+    assert new in shown.err and new in listed.err and second.email not in shown.err
     hint = admin("password", "--user", first.email, "--password-file", "-", input=b"a secret password").err
     assert '{"user_password":"<redacted>"}' in hint and "a secret password" not in hint
 

@@ -59,7 +59,7 @@ site list --group shop --state none
 status --quiet --state none
 key disable a --yes --all-versions
 key enable a --all-versions
-key update a --manageable --add-operations VERIFY
+key update a --manageable --add-operations VERIFY --no-export
 key update pss --add-operations DECRYPT
 key rotate a --yes
 key revoke d --compromised --yes --all-versions
