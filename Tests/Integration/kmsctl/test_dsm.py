@@ -222,7 +222,7 @@ def test_a_server_is_not_begun_in_a_group_with_a_quorum(at_dsm, dsm, tmp_path):
 
 def test_new_groups_of_both_kinds(at_dsm):
     at_dsm.done("group", "create", "second")
-    outcome = at_dsm("app", "create", "mixed", "--group", "web", "--group", "second=SIGN")
+    outcome = at_dsm("app", "create", "mixed", "--group", "web=ALL", "--group", "second=SIGN")
     assert outcome.code == 1 and REFUSAL in outcome.err and "kmsctl app update" in outcome.err
     assert "mixed" not in at_dsm.done("app", "list").out
 
