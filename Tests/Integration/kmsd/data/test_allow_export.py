@@ -115,7 +115,11 @@ def test_selection_and_listed_apps(kms, web):
     changed = ("aes", "opaque", "secret", "site")
     summary = ["keys:           4 changed, 1 unchanged", 'can export:     app "mover"', 'can export:     app "web"']
     lines = allow_export(kms, "--group", "web", "--key", "site", "--key", site["kid"])
-    assert lines == [f'EXPORT added:   "{name}"' for name in changed] + [summary[0], "expires:        TIME", *summary[1:]]
+    assert lines == [f'EXPORT added:   "{name}"' for name in changed] + [
+        summary[0],
+        "expires:        TIME",
+        *summary[1:],
+    ]
     assert record_count(kms) == len(changed)
     for name in changed:
         export(web, name)
