@@ -49,7 +49,8 @@ package struct BackupSchedule: Sendable {
 
     /// Backs up the data of an earlier release, which that release could not open after its upgrade.
     package func runBeforeUpgrade() throws -> String? {
-        let isCurrent = try KMSDatabase.openForReading(directory.databaseFile).read(Migrations.all.hasCompletedMigrations)
-        return isCurrent ? nil : try Backup(of: directory).run().file
+        // The start itself reports a database that cannot be read.
+        let isCurrent = try? KMSDatabase.openForReading(directory.databaseFile).read(Migrations.all.hasCompletedMigrations)
+        return isCurrent == false ? try Backup(of: directory).run().file : nil
     }
 }

@@ -10,6 +10,8 @@ struct OldBackups {
     private struct File {
         let path: String
         let time: Int64
+        /// It orders the backups of one second.
+        let modified: (seconds: Int, nanoseconds: Int)
         /// The bytes that deleting it frees.
         let bytes: Int
     }
@@ -68,7 +70,9 @@ struct OldBackups {
     /// This KMS's backups, the oldest first.
     private func files() throws(StartError) -> [File] {
         let now = Timestamp.now.seconds
-        return try BackupFolder.files(in: space.folder).compactMap(backup).filter { $0.time <= now }.sorted { $0.time < $1.time }
+        return try BackupFolder.files(in: space.folder).compactMap(backup).filter { $0.time <= now }.sorted {
+            ($0.time, $0.modified.seconds, $0.modified.nanoseconds) < ($1.time, $1.modified.seconds, $1.modified.nanoseconds)
+        }
     }
 
     /// Makes room for a new backup or, failing that, for kmsd alone. If neither is possible, nothing is deleted.
@@ -99,7 +103,7 @@ struct OldBackups {
             let origin = BackupLineage.Origin(of: path), lineage.includes(origin)
         else { return nil }
         let bytes = status.st_nlink == 1 ? Int(status.st_blocks) * 512 : 0
-        return File(path: path, time: origin.time, bytes: bytes)
+        return File(path: path, time: origin.time, modified: (status.st_mtim.tv_sec, status.st_mtim.tv_nsec), bytes: bytes)
     }
 
     private func test(_ path: String, _ condition: (Database) throws -> Bool) -> Bool {

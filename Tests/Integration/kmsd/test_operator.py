@@ -55,7 +55,7 @@ def test_backup_writes_over_nothing_but_files_elsewhere(new_kms, refused, tmp_pa
         (to_pipe, "not a regular file"),
         (bound, "not a regular file"),
         (tmp_path, "not a regular file"),
-        (kms.data / "master.key", "in the data directory"),
+        (kms.data / "master.key", "was not changed"),
         (kms.data / "kmsd.sqlite", "in the data directory"),
         (kms.data / "new", "in the data directory"),
         (kms.data / ".." / "data" / "new", "in the data directory"),
@@ -107,7 +107,7 @@ def test_restore_takes_no_link_and_no_pipe(new_kms, refused, tmp_path):
     link.symlink_to(empty)
     new = tmp_path / "new"
     assert "not a regular file" in refused(DATA, "restore", "--data", new, *key, pipe)
-    assert "not a regular file" in refused(DATA, "restore", "--data", new, *key, tmp_path)
+    assert "has no automatic backup" in refused(66, "restore", "--data", new, *key, tmp_path)
     assert "symbolic link" in refused(CANNOT_CREATE, "restore", "--data", link, *key, backup)
     assert "create its directory" in refused(CANNOT_CREATE, "restore", "--data", tmp_path / "no" / "new", *key, backup)
     other = tmp_path / "other.key"

@@ -255,7 +255,6 @@ def test_bad_arguments(new_kms, arguments):
         (["--nonsense"], ["--nonsense", "kmsd --help"]),
         (["serve"], ["--data", "kmsd serve --help"]),
         (["verify", "--data", "x", "more"], ["more", "kmsd verify --help"]),
-        (["backup", "--data", "x"], ["file", "kmsd backup --help"]),
     ],
 )
 def test_one_sentence_about_usage(binaries, arguments, parts):

@@ -107,7 +107,7 @@ def test_a_passphrase_from_an_environment_file(machine):
 def test_what_older_commands_of_root_have_left_is_named(machine):
     """With the command that mends it."""
     verify = ("runuser", "-u", "kmsd", "--", "kmsd", "verify", "--data", DATA)
-    for place in (f"{DATA}/master.key", DATA):
+    for place in (machine("realpath", f"{DATA}/master.key").stdout.decode().strip(), DATA):
         machine("chown", "-R", "root:", place)
         refused = machine(*verify, check=False)
         remedy = re.search(r"belongs to root; run as root: (chown .*)", refused.stderr.decode())

@@ -50,12 +50,18 @@ def test_a_bought_certificate_and_its_backup(web):
     adopt(web)
     assert levels(web) == dict(serving="ok", restart="ok", renewal="unknown", failover="ok", backup="warning")
     assert output_of(status(web, "--quiet")) == ""
-    assert back_up(web, web.folder / "missing/backup") == "failure"
-    assert "the last backup has failed" in output_of(status(web, "--quiet"))
     assert back_up(web, web.folder / "backup") == "warning"
     copy = shutil.copy(web.kms.data / "master.key", web.folder)
-    run(web.binaries.kmsd, "test-backup", "--data", web.kms.data, "--master-key-file", copy, web.folder / "backup")
+    test = (web.binaries.kmsd, "test-backup", "--data", web.kms.data, "--master-key-file", copy)
+    run(*test, web.folder / "backup")
+    assert "would survive kmsd's disk" in output_of(status(web))
+    # A pipe stands for another machine.
+    run(*test, "-", input=(web.folder / "backup").read_bytes())
     wait_until(lambda: back_up(web, web.folder / "backup") == "ok", "a backup that began after the key's second")
+    run(web.binaries.kmsd, "backup", "--data", web.kms.data)
+    assert back_up(web, web.folder / "missing/backup") == "failure"
+    assert "the last backup has failed" in output_of(status(web, "--quiet"))
+    assert back_up(web, web.folder / "backup") == "ok"
     assert run(web.binaries.kmsd, "backup", "--data", web.kms.data, web.folder / "backup", check=False).returncode
     assert len(output_of(status(web)).splitlines()) == 7
     del web.env["SSL_CERT_FILE"]

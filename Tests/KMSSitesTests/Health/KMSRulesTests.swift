@@ -23,6 +23,11 @@ struct KMSRulesTests {
             Fact(.auditNotForwarded, .backup, .failure) { $0.state.isForwardingStalled = true },
             Fact(.standbyResponds, .renewal, .failure) { $0.state.isStandby = true },
             Fact(.masterKeyUntested, .backup, .warning) { $0.state.hasUntestedMasterKey = true },
+            Fact(.masterKeyOverdue, .backup, .failure) {
+                $0.state.hasUntestedMasterKey = true
+                $0.state.untestedSince = Timestamp(seconds: now - 36 * 3_600 - 1)
+            },
+            Fact(.backupOnDataDisk, .backup, .warning) { $0.state.isOnDataDisk = true },
             Fact(.backupFailed, .backup, .failure) { $0.state = state(hasFailed: true) },
             Fact(.backupPending, .backup, .warning) { $0.keyCreation = now - 36 * 3_600 },
             Fact(.backupMissing, .backup, .failure) { $0.keyCreation = now - 36 * 3_600 - 1 },

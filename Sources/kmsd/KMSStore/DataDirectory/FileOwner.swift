@@ -24,6 +24,9 @@ package struct FileOwner: Sendable {
         return fchown(descriptor, user, group) == 0
     }
 
+    /// The same for a symbolic link itself.
+    func take(link: String) -> Bool { geteuid() != 0 || lchown(link, user, group) == 0 }
+
     /// Opens a file, and makes it for the owner of its directory (mode 0600) when there is none.
     ///
     /// - Returns: -1: see errno.

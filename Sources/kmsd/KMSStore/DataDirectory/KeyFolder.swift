@@ -52,7 +52,7 @@ package struct KeyFolder {
     package static func link(_ directory: DataDirectory, to file: String) throws(StartError) {
         let new = directory.masterKeyFile + ".link"
         unlink(new)
-        guard symlink(file, new) == 0, rename(new, directory.masterKeyFile) == 0 else {
+        guard symlink(file, new) == 0, directory.owner?.take(link: new) ?? true, rename(new, directory.masterKeyFile) == 0 else {
             throw StartError(cannot: "write \(directory.masterKeyFile)", errno, otherwise: .cannotCreate)
         }
         try FileCheck.sync(directory.path)

@@ -51,14 +51,17 @@ package enum MasterKeyFile {
     /// The file as it is; nil when there is none.
     package static func content(_ file: String) throws(StartError) -> Secret? {
         var status = stat()
-        if stat(file, &status) != 0, errno == ENOENT || errno == ENAMETOOLONG { return nil }
-        if access(file, R_OK) != 0, errno == EACCES, let target = Path.link(at: file) {
+        let failure = stat(file, &status) == 0 ? 0 : errno
+        if failure == ENOENT || failure == ENAMETOOLONG { return nil }
+        let target = Path.link(at: file) == nil ? file : Path.target(of: file)
+        if failure == EACCES, target != file {
             throw StartError(
-                "\(file) is a link to the master key \(target), which this user cannot read; run this as the key's owner. "
-                    + "If you have moved the data directory, replace the link with a copy of the key", .permission)
+                "\(file) is a link to the master key \(target), which this user cannot reach; run this as the key's owner, "
+                    + "or, if you have moved the data directory, replace the link with a copy of the key", .permission)
         }
         try FileCheck.check(
-            file, .secret, remedy: "chmod 600 \(file)", missing: "restore the master key of this data directory")
+            failure == 0 && access(file, R_OK) != 0 ? target : file, .secret, remedy: "chmod 600 \(file)",
+            missing: "restore the master key of this data directory")
         return try SecretFile.content(file, what: "master key")
     }
 

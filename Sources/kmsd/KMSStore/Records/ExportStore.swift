@@ -20,7 +20,7 @@ package enum ExportStore {
             var event = AuditEvent(system: "kmsd allow-export \(action) \(name.quoted)")
             event.acctID = account
             event.severity = isOpening ? .warning : .info
-            return event.about(kid, groups: [group])
+            return event.about(.securityObject, kid, named: name, groups: [group])
         }
     }
 

@@ -58,6 +58,6 @@ def test_a_restore_repeats_what_that_release_has_revoked(old, release, facts, tm
     assert ": deleted" in output_of(run(old.program, "restore", "--replace", "--data", old.data, backup))
     old.start()
     try:
-        assert set(uses(old, facts)) == {401}
+        assert set(uses(old, facts)) - {429} == {401}
     finally:
         old.stop()

@@ -36,7 +36,7 @@ def prove(kms, backup, key, *options, code=0) -> str:
 
 
 def warns(kms) -> bool:
-    return "kmsd test-backup" in output_of(kms.run_kmsctl("status"))
+    return "no backup has been tested" in output_of(kms.run_kmsctl("status"))
 
 
 def test_status_warns_until_the_current_copy_has_passed(kms):

@@ -232,9 +232,9 @@ def test_rotation(new_kms, rest_client, tmp_path):
     kms.stop()
     rest.close()
     kmsd(kms, "backup", tmp_path / "backup")
-    assert "keep a copy" in kmsd(kms, "rotate-master-key")
+    assert "copy the new master key" in kmsd(kms, "rotate-master-key")
     assert (kms.data / "master.key").read_bytes() != old
-    assert [file.read_bytes() for file in kms.data.glob("master.key.*")] == [old]
+    assert not any(old.strip() in file.read_bytes() for file in kms.directory.rglob("master.key*"))
     assert "all is well" in kmsd(kms, "verify")
     kms.start()
     sign(rest, "key")

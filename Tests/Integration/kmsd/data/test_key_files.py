@@ -18,6 +18,7 @@ pytestmark = pytest.mark.slow
 
 PASSPHRASES = {"KMSD_PASSPHRASE": "the first passphrase", "KMSD_NEW_PASSPHRASE": "the second passphrase"}
 NEW_KEY = "5a" * 32
+ENCRYPTED = "kmsd-old-master-key$"
 LAYOUTS = ["in the directory", "elsewhere", "named .new", "behind links"]
 # Names that an operator might choose, and names like those of kmsd's temporary files.
 DECOYS = [
@@ -41,19 +42,23 @@ class Site:
         self.key = {"in the directory": default, "named .new": self.safe / "master.key.new"}.get(
             layout, self.safe / "master.key"
         )
-        default.rename(self.key)
+        original = default.resolve()
+        default.unlink()
+        original.rename(self.key)
         self.options = ["--master-key-file", self.key] if layout in ("elsewhere", "named .new") else []
         if layout == "behind links":
             default.symlink_to("../safe/current")
             (self.safe / "current").symlink_to(self.key)
         self.files = []
         for folder in (kms.data, self.safe):
-            for name in DECOYS:
+            # kmsd encrypts the old keys in its own folders.
+            decoys = [name for name in DECOYS if folder == self.safe or ".old-" not in name]
+            for name in decoys:
                 if not (folder / name).exists():
                     write_key(folder / name)
             (folder / "link.new").symlink_to(self.key)
             (folder / "dangling").symlink_to("nowhere")
-            self.files += [folder / name for name in [*DECOYS, "link.new", "dangling"]]
+            self.files += [folder / name for name in [*decoys, "link.new", "dangling"]]
         self.files = [file for file in [*self.files, *self.safe.glob("current")] if file != self.key]
         self.old_key = self.key.read_text()
         self.before = self.state()
@@ -76,7 +81,8 @@ class Site:
         return [file for file in self.key.parent.glob(f"{self.key.name}.{pattern}") if file not in self.files]
 
     def has_old_key(self) -> bool:
-        return any(file.exists() and file.read_text() == self.old_key for file in [self.key, *self.added("old-*")])
+        texts = [file.read_text() for file in [self.key, *self.added("old-*")] if file.exists()]
+        return any(text == self.old_key or text.startswith(ENCRYPTED) for text in texts)
 
 
 def init(site):
@@ -114,15 +120,16 @@ def prove_backup(site):
 
 
 def rotate(site):
+    site.kmsd("backup", site.safe / "backup")
     text = output_of(site.kmsd("rotate-master-key", *site.options))
     (old,) = site.added("old-*")
     assert old.name in text and old.stat().st_mode & 0o777 == 0o600
-    assert old.read_text() == site.old_key != site.key.read_text()
+    assert old.read_text().startswith(ENCRYPTED) and site.old_key != site.key.read_text()
     site.kmsd("verify", "--master-key-file", site.key)
-    second = site.key.read_text()
     site.kmsd("rotate-master-key", *site.options, "--new-master-key", "environment", KMSD_NEW_MASTER_KEY=NEW_KEY)
-    assert not site.key.exists() and {file.read_text() for file in site.added("old-*")} == {site.old_key, second}
+    assert not site.key.exists() and [file.read_text()[: len(ENCRYPTED)] for file in site.added("old-*")] == 2 * [ENCRYPTED]
     site.kmsd("rotate-master-key", KMSD_MASTER_KEY=NEW_KEY, KMSD_NEW_MASTER_KEY=NEW_KEY[::-1])
+    site.kmsd("test-backup", site.safe / "backup", "--scratch", site.safe, KMSD_MASTER_KEY=NEW_KEY[::-1])
 
 
 def change_passphrase(site):
@@ -131,7 +138,7 @@ def change_passphrase(site):
     site.kmsd("change-passphrase", *site.options)
     site.kmsd("verify", "--master-key-file", site.key, KMSD_PASSPHRASE=PASSPHRASES["KMSD_NEW_PASSPHRASE"])
     # No copy is left that the old passphrase opens.
-    assert [file.read_text() for file in site.added("*")] == [site.old_key]
+    assert [file.read_text()[: len(ENCRYPTED)] for file in site.added("*")] == [ENCRYPTED]
 
 
 COMMANDS = {
