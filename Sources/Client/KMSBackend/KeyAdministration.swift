@@ -33,6 +33,8 @@ package protocol KeyAdministration: Sendable {
 
     func setEnabled(_ isEnabled: Bool, wholeKey: String, deadline: Deadline) throws(BackendError)
 
+    func recovery(wholeKey: String, deadline: Deadline) throws(BackendError) -> KeyRecovery
+
     /// A clause that says what `delete` does to this key.
     func deletionNotice(wholeKey: String) -> String
 
@@ -56,6 +58,17 @@ package protocol KeyAdministration: Sendable {
     func setCertificates(_ chain: [[UInt8]], notes: String?, of version: KeyID, deadline: Deadline) throws(BackendError)
 }
 
+/// How a KMS lets a deleted key come back.
+package enum KeyRecovery: Sendable {
+    /// kmsd erases the key after a waiting period, unless it is asked to do so immediately.
+    case scheduledDeletion
+    /// OpenBao keeps a soft-deleted key and its name until it is erased.
+    case softDeletion
+    /// A cloud always waits, and its own tool recovers the key.
+    case byProvider
+    case impossible
+}
+
 package struct KeySizeWarning: Sendable {
     package let key: String
     package let detail: String
@@ -69,6 +82,8 @@ package struct KeySizeWarning: Sendable {
 }
 
 extension KeyAdministration {
+    package func recovery(wholeKey: String, deadline: Deadline) throws(BackendError) -> KeyRecovery { .byProvider }
+
     package func sizeWarnings(for objects: [KeyDescription]) -> [KeySizeWarning] { [] }
 
     package func add(_ operations: KeyOperations, to version: KeyID, deadline: Deadline) throws(BackendError) {

@@ -92,11 +92,7 @@ package final class KMSCore: Sendable {
         try refuseOnStandby()
         return try await change { [admission] db in
             try admission.check(principal, context, in: db)
-            do {
-                return try body(db)
-            } catch let conflict as PendingNameConflict {
-                throw conflict.error(for: principal)
-            }
+            return try body(db)
         }
     }
 

@@ -38,10 +38,6 @@ package struct KMSError: Error, Sendable, Equatable {
     package static func notFound(_ message: String) -> KMSError { KMSError(.notFound, message) }
     package static func unauthenticated(_ message: String) -> KMSError { KMSError(.unauthorized, message) }
 
-    package static func pending(_ deletion: ScheduledDeletion) -> KMSError {
-        conflict("The object is scheduled for deletion at \(deletion.date.rfc3339); restore it first")
-    }
-
     // Sentences that clients of the real service compare with.
     package static var noSuchObject: KMSError { notFound("sobject does not exist") }
     package static var objectExists: KMSError { conflict("sobject already exists") }

@@ -48,6 +48,11 @@ extension OpenBaoTransit: KeyAdministration {
         try order(path, method: isEnabled ? .post : .delete, doing: doing, deadline: deadline)
     }
 
+    package func recovery(wholeKey name: String, deadline: Deadline) throws(BackendError) -> KeyRecovery {
+        let key = try call("keys/\(name)", method: .get, as: OpenBaoKey.self, doing: "read \(name)", deadline: deadline)
+        return key.isDeleted == nil ? .impossible : .softDeletion
+    }
+
     package func deletionNotice(wholeKey name: String) -> String {
         "deleting \"\(name)\" deletes all its versions and their certificates"
     }

@@ -27,9 +27,11 @@ extension OtherKMS: KeyManager {
         guard request.objType != .certificate else { return request }
         try administer { try $0.check(KeySpecification(request)) }
         guard try administer({ try $0.wholeKey(named: name, deadline: deadline) }) == nil else {
+            let isSoftDeleted: Bool = try storesChains && existing(name)?.state == .deleted
+            let erasure: String = " The key is deleted or disabled; to erase it, run `kmsctl key delete --now \(name.shellWord)`."
             throw CommandFailure(
                 .refused, "the key \"\(name)\" already exists", cause: .refusal(.nameTaken),
-                remedy: "Choose another name.")
+                remedy: "Choose another name." + (isSoftDeleted ? erasure : ""))
         }
         return request
     }
@@ -114,6 +116,10 @@ extension OtherKMS: KeyManager {
         }
     }
 
+    package func recovery(ofKey name: String) throws -> KeyRecovery {
+        try administer { try $0.recovery(wholeKey: try wholeKey($0.keyName(ofVersion: name) ?? name), deadline: deadline) }
+    }
+
     package func deletionNotice(of key: KeyTarget) -> String? {
         let notices = [serversNotice(of: key), backend.administration?.deletionNotice(wholeKey: key.id)].compactMap(
             \.self)
@@ -124,10 +130,12 @@ extension OtherKMS: KeyManager {
         switch change {
         case .disable, .enable:
             try administer { try $0.setEnabled(change == .enable, wholeKey: key.id, deadline: deadline) }
+        case .softDelete: try administer { try $0.setEnabled(false, wholeKey: key.id, deadline: deadline) }
+        case .restore: try administer { try $0.setEnabled(true, wholeKey: key.id, deadline: deadline) }
         case .delete: try administer { try $0.delete(wholeKey: key.id, deadline: deadline) }
         case .revoke where backend.administration?.keyName(ofVersion: key.id) != nil:
             try administer { try $0.retire(through: KeyID(key.id), deadline: deadline) }
-        case .revoke, .scheduleDeletion, .restore:
+        case .revoke, .scheduleDeletion:
             throw CommandFailure(.refused, "this KMS does not support the change", remedy: "Use `kmsctl key disable`.")
         }
         return nil

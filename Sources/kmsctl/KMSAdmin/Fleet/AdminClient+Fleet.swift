@@ -7,8 +7,6 @@ import KMSTransport
 extension AdminClient {
     package var siteKeyOperations: KeyOperations { [.sign, .verify, .appManageable] }
 
-    package func canScheduleDeletion() throws -> Bool { try isKmsd() }
-
     package func send(_ report: ServerReport) throws {
         _ = try ifReportsAreKept { try send(.put, ServerReport.path, body: report, doing: "sending the report") }
     }

@@ -122,7 +122,7 @@ struct RenewerRegistration: RenewerEntry {
 
     func remove() throws {
         try deleteApp()
-        if let object { try client.send(.delete, client.path(of: object), doing: "deleting \"\(name)\"") }
+        if let object { try client.erase(object.keyID.text, doing: "deleting \"\(name)\"") }
     }
 
     private func deleteApp() throws { if let app { try client.delete(app) } }

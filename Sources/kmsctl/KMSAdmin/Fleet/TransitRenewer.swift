@@ -100,7 +100,7 @@ struct TransitRenewer: RenewerEntry {
         guard !isForeign else {
             throw CommandFailure(
                 .refused, "the key \"\(Self.keyName)\" has a certificate, but the renewer's record needs that name",
-                remedy: "Move that site to another key, and delete this one with `kmsctl key delete`.")
+                remedy: "Move that site to another key, and delete this one with `kmsctl key delete --now`.")
         }
         let key: Sobject = try key ?? generateKey()
         var chain: CertificateChain = try .placeholder(

@@ -8,11 +8,12 @@ import KMSTransport
 /// In kmsd and Fortanix DSM, each version of a key is an object with its own state.
 extension AdminClient {
     package func plans(for change: KeyChange, keys names: [String], allVersions: Bool) throws -> [KeyChangePlan] {
-        let keys = try names.map(key)
+        let includesDeleted: Bool = try change.appliesToDeletedKeys && isKmsd()
+        let keys: [Sobject] = try names.map { includesDeleted ? try subject(of: change, named: $0) : try key($0) }
         var lineage = KeyLineage(keys)
         var isListed = false
         do {
-            lineage = try self.lineage(of: keys.filter { allVersions || $0.isSecret })
+            lineage = try self.lineage(of: keys.filter { allVersions || $0.isSecret }, includesDeleted: includesDeleted)
             isListed = true
         } catch let failure as CommandFailure where !allVersions {
             // The key itself must still be stopped.
@@ -24,21 +25,40 @@ extension AdminClient {
             let altered = allVersions ? lineage.versions(of: key).filter(change.alters) : []
             // The named key is last, so that an interrupted deletion can be repeated.
             let ordered = altered.filter { $0.kid != key.kid } + altered.filter { $0.kid == key.kid }
-            if case .scheduleDeletion = change, ordered.isEmpty, !change.alters(key) {
-                throw CommandFailure(
-                    .refused, "\"\(key.name ?? "")\" is already scheduled for deletion, so nothing was changed",
-                    remedy: "To change its date, run `kmsctl key restore` first.")
-            }
             selections.append((key, (ordered.isEmpty ? [key] : ordered).filter { selected.insert($0.kid).inserted }))
         }
         return selections.map { key, targets in
             KeyChangePlan(
                 targets: targets.map {
-                    KeyTarget(id: $0.keyID.text, name: $0.name ?? $0.keyID.text, isAltered: change.alters($0))
+                    KeyTarget(id: $0.keyID.text, name: $0.name ?? $0.keyID.text, isAltered: change.alters($0), isDeleted: $0.isDeleted)
                 },
                 remaining: relatives(of: key, in: lineage, isListed: isListed, missedBy: change)
                     .filter { selected.insert($0.kid).inserted })
         }
+    }
+
+    /// For a restore, a name first means a deleted object. Otherwise it first means the object that has it now.
+    private func subject(of change: KeyChange, named name: String) throws -> Sobject {
+        if change == .delete, let present = try existing(name) { return present }
+        var deleted: [Sobject] = try deletedObjects(where: [("name", name)])
+        if deleted.isEmpty { deleted = try deletedObjects().filter { $0.kid == name.lowercased() } }
+        guard deleted.count > 1 else { return try deleted.first ?? key(name) }
+        let choices: [String] = deleted.map { "\($0.keyID.text) (created at \($0.createdAt?.rfc3339 ?? "-"))" }
+        throw CommandFailure(
+            .input, "\(deleted.count) deleted objects are named \"\(name)\": \(Output.firstFew(choices))",
+            remedy: "Specify the ID instead. `kmsctl key list --deleted` shows them all.")
+    }
+
+    /// What kmsd can restore: deleted objects, and those whose key material is deleted.
+    package func deletedObjects(where filter: [(String, String)] = []) throws -> [Sobject] {
+        try all(where: filter + [("filter", #"{"pending_deletion":true}"#), ("show_destroyed", "true")])
+    }
+
+    package func recovery(ofKey name: String) throws -> KeyRecovery { try isKmsd() ? .scheduledDeletion : .impossible }
+
+    /// Deletes an object for ever.
+    func erase(_ kid: String, doing: String) throws {
+        try send(.delete, path(ofKey: kid) + (isKmsd() ? "?now=true" : ""), doing: doing)
     }
 
     private func relatives(
@@ -70,14 +90,17 @@ extension AdminClient {
             try send(.post, path + "/revoke", body: ["code": code], doing: "revoking \(name)")
             return try info(SobjectDescriptor(kid: key.id))
         case .delete:
-            try send(.delete, path, doing: "deleting key \(name)")
+            try erase(key.id, doing: "deleting key \(name)")
             return nil
+        case .softDelete:
+            throw CommandFailure(.refused, "this KMS does not support the change", remedy: "Use `kmsctl key disable`.")
         case .scheduleDeletion(let seconds):
             return try send(
                 .post, path + "/scheduled_deletion", body: ["delay_seconds": seconds],
-                doing: "scheduling the deletion of \(name)", as: Sobject.self)
-        case .restore:
-            return try send(.delete, path + "/scheduled_deletion", doing: "restoring \(name)", as: Sobject.self)
+                doing: "deleting key \(name)", as: Sobject.self)
+        case .restore(let newName):
+            let query: String = newName.map { "?name=" + Self.escaped($0) } ?? ""
+            return try send(.delete, path + "/scheduled_deletion" + query, doing: "restoring \(name)", as: Sobject.self)
         }
     }
 }

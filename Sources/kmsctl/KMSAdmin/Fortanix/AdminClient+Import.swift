@@ -21,8 +21,7 @@ extension AdminClient {
             return (try create(key), certificate)
         } catch var failure as CommandFailure {
             do {
-                let path = "/crypto/v1/keys/\(Self.escaped(certificate.kid ?? ""))"
-                try send(.delete, path, doing: "rolling back the certificate import")
+                try erase(certificate.kid ?? "", doing: "rolling back the certificate import")
             } catch {
                 failure.message +=
                     "; the certificate \"\(certificate.name ?? "")\" is in the KMS already, without its key"

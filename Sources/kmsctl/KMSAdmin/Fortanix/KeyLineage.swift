@@ -120,10 +120,11 @@ extension AdminClient {
     }
 
     /// Lists all objects that have the type of one of these keys.
-    func lineage(of keys: [Sobject]) throws -> KeyLineage {
+    func lineage(of keys: [Sobject], includesDeleted: Bool = false) throws -> KeyLineage {
+        let deleted: [(String, String)] = includesDeleted ? [("show_deleted", "true")] : []
         let types = Set(keys.map { $0.unknownValues[.objType] ?? $0.objType.rawValue })
         let listed = try types.flatMap {
-            try all(Sobject.self, where: [("obj_type", $0), ("show_pub_key", "true"), ("show_kcv", "true")])
+            try all(Sobject.self, where: [("obj_type", $0), ("show_pub_key", "true"), ("show_kcv", "true")] + deleted)
         }
         return KeyLineage(listed + keys)
     }

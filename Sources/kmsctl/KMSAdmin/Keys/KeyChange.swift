@@ -5,20 +5,33 @@ import KMSModel
 
 /// A change that stops a key, or undoes that.
 package enum KeyChange: Equatable {
-    case disable, enable, delete, restore
+    case disable, enable
+    /// Erases the key as soon as the KMS allows.
+    case delete
+    case softDelete
+    case restore(newName: String?)
     case revoke(isCompromised: Bool)
     case scheduleDeletion(seconds: Int64)
 
-    package var stopsKey: Bool { self != .enable && self != .restore }
+    package var stopsKey: Bool {
+        switch self {
+        case .enable, .restore: false
+        case .disable, .delete, .softDelete, .scheduleDeletion, .revoke: true
+        }
+    }
+
+    var appliesToDeletedKeys: Bool {
+        guard case .restore = self else { return self == .delete }
+        return true
+    }
 
     /// Whether the change would have an effect on this version.
     func alters(_ key: Sobject) -> Bool {
         switch self {
         case .disable: key.enabled && key.state != .destroyed
-        case .enable: !key.enabled && key.state != .destroyed && key.scheduledDeletion == nil
-        case .delete: true
+        case .enable: !key.enabled && key.state != .destroyed
+        case .delete, .softDelete, .scheduleDeletion: true
         case .restore: key.scheduledDeletion != nil
-        case .scheduleDeletion: key.scheduledDeletion == nil
         case .revoke(let isCompromised):
             key.state != .compromised && key.state != .destroyed && (isCompromised || key.state != .deactivated)
         }
@@ -40,8 +53,11 @@ package struct KeyTarget {
     package var name: String
     /// Whether the change has an effect on it, as far as the KMS tells.
     package var isAltered: Bool
+    /// Whether kmsd only keeps it for a restore.
+    package let isDeleted: Bool
 
-    package init(id: String, name: String, isAltered: Bool = true) {
+    package init(id: String, name: String, isAltered: Bool = true, isDeleted: Bool = false) {
+        self.isDeleted = isDeleted
         self.id = id
         self.name = name
         self.isAltered = isAltered

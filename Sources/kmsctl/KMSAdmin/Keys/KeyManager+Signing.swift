@@ -15,9 +15,7 @@ extension KeyManager {
         }
         guard key.isUsable else {
             let remedy: String =
-                if key.scheduledDeletion != nil {
-                    "Cancel its deletion with `kmsctl key restore \(name.shellWord)`."
-                } else if !key.enabled {
+                if !key.enabled {
                     "Enable it with `kmsctl key enable \(name.shellWord)`."
                 } else {
                     "To replace it, \(remedies.newKey(for: name))."

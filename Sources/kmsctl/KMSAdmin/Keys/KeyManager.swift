@@ -88,8 +88,8 @@ package protocol KeyManager: AnyObject, RenewerDirectory, ServerDirectory {
     /// Finds what a change would affect and leave out. It changes nothing, so a mistyped name does no harm.
     func plans(for change: KeyChange, keys names: [String], allVersions: Bool) throws -> [KeyChangePlan]
 
-    /// Whether `KeyChange.scheduleDeletion` works.
-    func canScheduleDeletion() throws -> Bool
+    /// How this key could come back after its deletion.
+    func recovery(ofKey name: String) throws -> KeyRecovery
 
     /// What the operator should know before deleting the key.
     func deletionNotice(of key: KeyTarget) throws -> String?
@@ -231,8 +231,6 @@ extension KeyManager {
         // Some versions of DSM list no values.
         return try chains(ofKey: name) + listed
     }
-
-    package func canScheduleDeletion() throws -> Bool { false }
 
     /// Runs `body`, and then ends the session.
     package func closing<Result>(_ body: (any KeyManager) throws -> Result) throws -> Result {

@@ -42,7 +42,9 @@ package struct KeyView: Encodable {
     var activation_date: String?
     package var deactivation_date: String?
     /// When a scheduled deletion is due.
-    var deletion_date: String?
+    package var deletion_date: String?
+    /// True, or absent.
+    package var deleted: Bool?
     /// CKA_ID in hexadecimal.
     package var id: String?
     /// CKA_LABEL.
@@ -94,6 +96,7 @@ package struct KeyView: Encodable {
         activation_date = key.activationDate?.rfc3339
         deactivation_date = key.deactivationDate?.rfc3339
         deletion_date = key.scheduledDeletion?.date.rfc3339
+        if key.isDeleted { deleted = true }
         let publicKey = facts?.publicKeyInfo ?? key.pubKey.map(Array.init)
         let names = PKCS11Names(key, publicKey: publicKey, token: token, isOnlyToken: isOnlyToken)
         id = names.id.map(Hex.text)
@@ -136,7 +139,7 @@ package struct KeyView: Encodable {
     package var sizeName: String? { elliptic_curve ?? parameter_set ?? key_size.map { "\($0)" } }
 
     package var stateName: String? {
-        guard enabled else { return deletion_date == nil ? "disabled" : "pending-deletion" }
+        guard enabled else { return "disabled" }
         return outdated == true ? "outdated" : state
     }
 

@@ -54,7 +54,7 @@ package enum KeyUse: Equatable {
             throw CommandFailure(
                 .refused, "servers may still use \(title): \(cause)",
                 remedy: "Check `kmsctl server list`. Run `kmsctl nginx sync` on each server, and"
-                    + " `kmsctl server remove` for a retired one. To delete it for ever without that proof, add --force."
+                    + " `kmsctl server remove` for a retired one. To delete it without that proof, add --force."
             )
         case .unknown, .unused, .neverReported: return
         }

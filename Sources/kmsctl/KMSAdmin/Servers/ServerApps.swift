@@ -114,7 +114,8 @@ package struct ServerApps: ServerEntry {
         guard let id = (signing ?? setup)?.defaultGroup else { return [] }
         let objects: [Sobject] = try client.all(Sobject.self, where: [("group_id", id)])
         if objects.isEmpty, try client.group(named: id).description == Self.groupDescription,
-            try client.all(App.self, where: [("group_id", id)]).isEmpty
+            try client.all(App.self, where: [("group_id", id)]).isEmpty,
+            try !client.isKmsd() || client.deletedObjects(where: [("group_id", id)]).isEmpty
         {
             try client.send(.delete, "/sys/v1/groups/\(AdminClient.escaped(id))", doing: "deleting the server's group")
         }

@@ -34,9 +34,9 @@ package struct ServerGroup {
 
     package var keys: [String] { Self.keyNames(among: objects) }
 
-    /// The names of the keys, without earlier versions and keys that await their deletion.
+    /// The names of the keys, without earlier versions.
     static func keyNames(among objects: [Sobject]) -> [String] {
-        let keys: [Sobject] = objects.filter { $0.isKey && $0.scheduledDeletion == nil && $0.links?.replacement == nil }
+        let keys: [Sobject] = objects.filter { $0.isKey && $0.links?.replacement == nil }
         // An earlier version in Transit is named after its ID.
         return keys.filter { $0.name != $0.kid && $0.name != RenewerRecord.transitKey }.compactMap(\.name).sorted()
     }

@@ -281,10 +281,8 @@ package struct SiteAddition {
         }
         if certificateName != name, try kms.existing(certificateName) != nil {
             throw CommandFailure(
-                .refused, "the object \"\(certificateName)\" exists, as after `kmsctl site remove`",
-                remedy:
-                    "Choose another name with --key. Or get the site back: run `kmsctl key restore --all-versions` for \(name.shellWord) and \(certificateName.shellWord)."
-            )
+                .refused, "the object \"\(certificateName)\" already exists",
+                remedy: "Choose another name with --key, or run `kmsctl key delete \(certificateName.shellWord)`.")
         }
         if let old = try kms.existing(name) {
             guard old.groupID == group else {

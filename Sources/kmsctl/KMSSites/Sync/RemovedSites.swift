@@ -28,7 +28,6 @@ enum RemovedSites {
         else { return false }
         // The renewer's record shows that this server still sees its group.
         guard try slot.isListed(), try !slot.renewers().isEmpty, try !slot.kms().isAtFallbackNode else { return false }
-        guard let key = try slot.object(entry.key) else { return true }
-        return key.scheduledDeletion != nil
+        return try slot.object(entry.key) == nil
     }
 }

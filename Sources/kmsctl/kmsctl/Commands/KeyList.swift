@@ -15,10 +15,16 @@ struct KeyList: ParsableCommand {
     var group: String?
     @Flag(help: "Show each version and certificate in its own row, with its IDs. --json always does.")
     var all: Bool = false
+    @Flag(help: "Show the deleted objects that `kmsctl key restore` can bring back (kmsd only).")
+    var deleted: Bool = false
 
     func run() throws {
         let target = try options.target(for: group == nil ? .keys(.read) : .administration)
         if !target.slot.hasFortanixAPI {
+            guard !deleted else {
+                throw CommandFailure(
+                    .refused, "only kmsd supports key list --deleted", remedy: "Omit it. OpenBao lists a deleted key as disabled.")
+            }
             let other = try OtherKMS(target, options)
             defer { other.close() }
             let views = Self.views(try other.objects(), other)
@@ -30,10 +36,27 @@ struct KeyList: ParsableCommand {
         let client = try AdminClient.connect(to: target, options)
         defer { client.close() }
         let filter = try group.map { [("group_id", try client.groupID($0))] } ?? []
+        if deleted { return try listDeleted(where: filter, client) }
         let keys = try client.all(Sobject.self, where: filter)
         let views = Self.views(keys.sorted { ($0.name ?? "") < ($1.name ?? "") }, client)
         try Output.show(views, asJSON: options.json) { text(views) }
         for clash in Self.clashes(views) { Output.note(clash) }
+    }
+
+    private func listDeleted(where filter: [(String, String)], _ client: AdminClient) throws {
+        try client.requireKmsd(for: "key list --deleted", remedy: "Omit --deleted.")
+        let views: [KeyView] = try client.deletedObjects(where: filter).map(client.view)
+            .sorted { ($0.name ?? "", $0.deletion_date ?? "") < ($1.name ?? "", $1.deletion_date ?? "") }
+        try Output.show(views, asJSON: options.json) {
+            var table = Table(["NAME", "TYPE", "SIZE", "KID", "GROUP", "DELETED", "RESTORABLE UNTIL"])
+            for view in views {
+                table.add([
+                    view.name, view.kindName, view.sizeName, view.kid, view.group ?? view.group_id,
+                    view.deleted == true ? "object" : "key material", view.deletion_date,
+                ])
+            }
+            return table.text(empty: "There is no deleted object.")
+        }
     }
 
     /// Adds to each key the expiry of its certificate.

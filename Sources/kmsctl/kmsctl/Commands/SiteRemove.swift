@@ -3,6 +3,7 @@ import ArgumentParser
 import CommandSupport
 import FortanixAPI
 import KMSAdmin
+import KMSBackend
 import KMSChains
 import KMSFleet
 import KMSSites
@@ -12,7 +13,7 @@ struct SiteRemove: ParsableCommand {
         CommandConfiguration(
             commandName: "remove", abstract: "Delete a site's keys and certificates from the KMS.",
             discussion:
-                "Remove its server block first. kmsd disables the objects now, and deletes them after seven days. Other KMSs delete them immediately."
+                "Remove its server block first. With kmsd, you can restore the objects for seven days. With other KMSs, the deletion is final."
         )
     }
 
@@ -30,7 +31,6 @@ struct SiteRemove: ParsableCommand {
         var recoverable: Bool?
     }
 
-    private static var delay: Int64 { 7 * 86_400 }
     private var name: String { subject.name }
 
     func run() throws { try FleetAccess.changing(remove) }
@@ -53,18 +53,18 @@ struct SiteRemove: ParsableCommand {
         let hosts = site?.chain.siteNames ?? [name]
         let title = hosts.joined(separator: ", ")
         if let site { fleet.syncThisMachine(for: site) }
-        try checkUnused(key, title: title, kms)
+        let isRecoverable: Bool = try kms.recovery(ofKey: key) == .scheduledDeletion
+        try checkUnused(key, title: title, isFinal: !isRecoverable, kms)
         FileUsers.warn(aboutSitesOf: [key])
-        let isRecoverable: Bool = try kms.canScheduleDeletion()
-        let change: KeyChange = isRecoverable ? .scheduleDeletion(seconds: Self.delay) : .delete
+        let change: KeyChange = isRecoverable ? .scheduleDeletion(seconds: ScheduledDeletion.defaultDelay) : .delete
         // The chain is last, so that a repeat finds an interrupted removal.
         let names: [String] = [key, kms.certificateName(ofKey: key) ?? key].unique
-        let present: [String] = try names.filter { try kms.existing($0).map { $0.scheduledDeletion == nil } ?? false }
+        let present: [String] = try names.filter { try kms.existing($0) != nil }
         let plans: [KeyChangePlan] = try kms.plans(for: change, keys: present, allVersions: true)
         let objects = present.map { "\"\($0)\"" }.joined(separator: " and ") + ", with all versions"
         try deletion.confirm(
             [Deletion(kind: "the site", id: objects, name: title, path: "", idKey: "")],
-            when: isRecoverable ? " in 7 days, and disable it now" : " for ever", options)
+            when: isRecoverable ? ", and erase it in 7 days" : " for ever", options)
         var result = Result(name: name, key: key, names: hosts, recoverable: isRecoverable)
         for plan in plans {
             let done: KeyChangeResult = try fleet.kms().apply(change, following: plan)
@@ -80,7 +80,7 @@ struct SiteRemove: ParsableCommand {
         try Output.show(result, changed: true, asJSON: options.json) {
             let undo: [String] = names.map { "  kmsctl key restore \($0.shellWord) --all-versions" }
             let rest: [String] =
-                isRecoverable ? ["kmsd deletes them in 7 days. Until then, this undoes it:"] + undo : []
+                isRecoverable ? ["kmsd erases them in 7 days. Until then, this undoes it:"] + undo : ["The deletion is final."]
             return (["Removed the keys and certificates of \(title): \(objects). No certificate was revoked."] + rest)
                 .printableText
         }
@@ -100,10 +100,10 @@ struct SiteRemove: ParsableCommand {
         }
     }
 
-    private func checkUnused(_ name: String, title: String, _ kms: any KeyManager) throws {
+    private func checkUnused(_ name: String, title: String, isFinal: Bool, _ kms: any KeyManager) throws {
         guard let key = try kms.existing(name) else { return }
         let use = try kms.use(of: key, allVersions: true)
-        if !force { try use.permitDeletion(of: title, isFinal: !kms.canScheduleDeletion()) }
+        if !force { try use.permitDeletion(of: title, isFinal: isFinal) }
         switch use {
         case .unused: break
         case .used(let users): Output.note("handshakes for \(title) will fail on \(Output.firstFew(users))")

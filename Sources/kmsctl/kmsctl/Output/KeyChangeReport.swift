@@ -56,7 +56,7 @@ struct KeyChangeReport {
     private func fields(_ key: KeyTarget, _ object: Sobject?) -> any Encodable {
         if let object, change != .disable, change != .enable { return kms.view(object) }
         var fields: [String: JSONValue] = ["kid": .text(key.id), "name": .text(key.name)]
-        fields[change == .delete ? "deleted" : "enabled"] = .flag(change != .disable)
+        fields[change == .delete || change == .softDelete ? "deleted" : "enabled"] = .flag(change != .disable)
         return fields
     }
 
@@ -69,15 +69,19 @@ struct KeyChangeReport {
             "Revoked key \(key.name)."
                 + (object?.links?.replacement == nil ? " To replace it, run `kmsctl key rotate`." : "")
         case .scheduleDeletion:
-            "Key \(key.name) is disabled, and will be deleted at \(object?.scheduledDeletion?.date.rfc3339 ?? "-")."
-                + " To undo this, run `kmsctl key restore \(key.id)`."
-        case .restore: "Restored key \(key.name). It is \(object?.enabled == true ? "enabled" : "still disabled")."
+            "Deleted key \(key.name) (\(key.id)). Until \(object?.scheduledDeletion?.date.rfc3339 ?? "-"),"
+                + " `kmsctl key restore \(key.id)` undoes this."
+        case .softDelete:
+            "Deleted key \(key.name) (\(key.id)). `kmsctl key restore \(key.id.shellWord)` undoes this."
+                + " OpenBao keeps the key and its name until you run `kmsctl key delete --now \(key.id.shellWord)`."
+        case .restore:
+            "Restored key \(object?.name ?? key.name). It is \(object?.enabled == false ? "still disabled" : "enabled")."
         }
     }
 
     private func print(_ remaining: [RemainingKey], suggestsOption: Bool) {
         guard !remaining.isEmpty else { return }
-        let state = change.stopsKey ? "usable" : change == .enable ? "disabled" : "scheduled for deletion"
+        let state = change.stopsKey ? "usable" : change == .enable ? "disabled" : "deleted"
         Output.print("These related keys are still \(state):")
         for key in remaining {
             let relation =

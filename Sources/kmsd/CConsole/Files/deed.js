@@ -5,6 +5,7 @@
 const key = "/crypto/v1/keys/[^/]+";
 const exported = "The requester receives the key material, and can use it outside the KMS.";
 const permanent = "This takes effect immediately, and cannot be undone.";
+const restorable = "This can be undone for seven days.";
 const credential = "The requester can then act and vote as this app.";
 
 /**
@@ -18,16 +19,16 @@ const deeds = [
   ["POST", "/crypto/v1/keys/copy", "copy", " an object"],
   ["POST|PUT", "/crypto/v1/keys", "add an object to", " a group"],
   ["GET", key, "read", " an object"],
-  ["DELETE", key, "delete", " an object", permanent],
+  ["DELETE", key, "delete", " an object", restorable],
   ["PATCH", key, "change", " an object"],
-  ["DELETE", `${key}/private`, "erase the private key of", " an object", permanent],
+  ["DELETE", `${key}/private`, "erase the private key of", " an object", restorable],
   ["GET|POST", `${key}/export`, "export", " an object", exported],
   ["POST", `${key}/activate`, "activate", " an object"],
   ["POST", `${key}/revoke`, "revoke", " an object", permanent],
   ["POST", `${key}/scheduled_deletion`, "schedule the deletion of", " an object"],
   ["DELETE", `${key}/scheduled_deletion`, "restore", " an object"],
   ["POST", `${key}/csr`, "sign a CSR with", " a key"],
-  ["POST", `${key}/destroy`, "destroy", " an object", permanent],
+  ["POST", `${key}/destroy`, "destroy", " an object", restorable],
   ["POST", `(/crypto/v1|${key})/sign`, "sign with", " a key"],
   ["POST", `(/crypto/v1|${key})/encrypt(/init)?`, "encrypt with", " a key"],
   ["POST", `(/crypto/v1|${key})/decrypt(/init)?`, "decrypt with", " a key"],
@@ -68,5 +69,7 @@ export function deed({ method, operation, body }) {
     return { words: `${isRemoval(body.approval_policy) ? "remove" : "change"} the approval policy of the group`, unnamed: "" };
   }
   const found = deeds.find(([methods, pattern]) => new RegExp(`^(${methods}) ${pattern}$`).test(`${method} ${path}`));
-  return found ? { words: found[2], unnamed: found[3], effect: found[4] } : null;
+  if (!found) return null;
+  // The only parameter of a deletion is `now`.
+  return { words: found[2], unnamed: found[3], effect: found[4] === restorable && path !== operation ? permanent : found[4] };
 }

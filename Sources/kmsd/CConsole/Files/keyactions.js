@@ -9,7 +9,7 @@ import { keyFile } from "./keyfile.js";
 import { canRequest, keysOf } from "./keys/certify.js";
 import { chainIn } from "./keys/chain.js";
 import { dependents } from "./keys/lastuse.js";
-import { canRevoke, deleteNow, destroy, noun, revoke, scheduleDeletion, toggle } from "./keys/retire.js";
+import { canRevoke, deleteNow, destroy, isDeleted, noun, restoration, revoke, scheduleDeletion, toggle } from "./keys/retire.js";
 import { siteOf } from "./keys/site.js";
 import { explainSiteRotation } from "./keys/siterotation.js";
 import { keyName, versionName } from "./keys/versions.js";
@@ -41,9 +41,13 @@ export function actions(object, again) {
     again();
   } });
 
+  const restore = actionButton(restoration(object, again), { class: "primary" });
+  const erase = { title: "Delete now…", danger: true, act: () => deleteNow(object) };
+  if (isDeleted(object)) return [restore, menu(`Actions for ${versionName(object)}`, [erase])];
   return [
-    isUsable && !object.scheduled_deletion && keyName(object) === object.name && actionButton({ title: "Rotate", act: () => rotate(object) }),
-    actionButton(toggle(object, again), { class: object.scheduled_deletion && "primary" }),
+    restore,
+    isUsable && keyName(object) === object.name && actionButton({ title: "Rotate", act: () => rotate(object) }),
+    actionButton(toggle(object, again)),
     menu(`Actions for ${versionName(object)}`, [
       { title: "Edit…", act: edit },
       object.state === "PreActive" && { title: "Activate now", async act() {
@@ -52,8 +56,7 @@ export function actions(object, again) {
       } },
       canRevoke(object) && { title: "Revoke…", danger: true, act: () => revoke(object, again) },
       isAlive && { title: `Destroy the ${noun(object)}…`, danger: true, act: () => destroy(object, again) },
-      object.scheduled_deletion ? { title: "Delete now…", danger: true, act: () => deleteNow(object) }
-        : { title: "Delete…", danger: true, act: () => scheduleDeletion(object, again) },
+      { title: "Delete…", danger: true, act: () => scheduleDeletion(object, again) },
     ]),
   ];
 }

@@ -45,7 +45,10 @@ private struct ObjectExamination: Sendable {
 
     func findings(_ row: Row) -> [String] {
         let label = "object \(row["kid"] as String) \((row["name"] as String).quoted)"
-        guard let record = try? KeyStore.record(row) else { return ["\(label): its attributes cannot be read"] }
+        guard var record = try? KeyStore.record(row) else { return ["\(label): its attributes cannot be read"] }
+        // What is deleted must be fit for a restore.
+        if row["name"] == record.storedName { record.object.name = row["name"] }
+        (record.object, record.sealedValue) = (record.object.restored, (row["sealed_value"] as Data?).map(Array.init))
         return complaints(record, row).map { "\(label): \($0)" }
     }
 

@@ -101,7 +101,7 @@ struct ApprovalDetails {
         if let group = try GroupStore.find(id: id, account: account, in: db) {
             return Entity(name: group.name, fields: group) { $0.sees(group: id) }
         }
-        if let object = try KeyStore.find(kid: id, account: account, in: db)?.object {
+        if let object = try KeyStore.find(kid: id, account: account, orDeleted: true, in: db)?.object {
             return Entity(name: object.name, fields: object) { Policy.isVisible(object, to: $0) }
         }
         guard let plugin = try PluginStore.find(id: id, account: account, in: db) else { return nil }

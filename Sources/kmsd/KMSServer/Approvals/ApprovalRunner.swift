@@ -157,7 +157,7 @@ struct ApprovalRunner: Sendable {
         guard record.status != .failed else { return [] }
         let event = desk.event(verb, part: "\(part) of approval request \(record.id) for", record, context, principal)
         return try subjects.compactMap(\.sobject).sorted().compactMap { kid -> AuditEvent? in
-            try KeyStore.find(kid: kid, account: record.acctID, in: db).map { event.about($0.object) }
+            try KeyStore.find(kid: kid, account: record.acctID, orDeleted: true, in: db).map { event.about($0.object) }
         }
     }
 }

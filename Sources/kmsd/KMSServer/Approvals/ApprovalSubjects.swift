@@ -48,7 +48,7 @@ struct ApprovalSubjects {
     }
 
     private mutating func add(id: String) throws {
-        try add(try KeyStore.find(kid: id, account: principal.acctID, in: db)?.object)
+        try add(try KeyStore.find(kid: id, account: principal.acctID, orDeleted: true, in: db)?.object)
         if principal.groups?.contains(id) ?? true,
             try GroupStore.find(id: id, account: principal.acctID, in: db) != nil
         {

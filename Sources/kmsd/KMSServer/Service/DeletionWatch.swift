@@ -98,7 +98,7 @@ package actor DeletionWatch {
             logger.warning("a deletion is scheduled; kmsctl key restore cancels it", metadata: entry.metadata)
         }
         if unchanged.count > Self.batchSize {
-            logger.warning("\(unchanged.count - Self.batchSize) more deletions are scheduled; see kmsctl key list")
+            logger.warning("\(unchanged.count - Self.batchSize) more deletions are scheduled; see kmsctl key list --deleted")
         }
     }
 
@@ -123,7 +123,7 @@ package actor DeletionWatch {
         guard !next.isEmpty else { return false }
         let (deleted, stale): ([DeletionSchedule.Entry], [String]) = try await core.changeAll { db in
             let entries = try DeletionSchedule.due(at: now, limit: Self.batchSize, in: db)
-            let changed = try entries.flatMap { try KeyStore.delete($0.kid, in: db) }
+            let changed = try entries.flatMap { try KeyStore.erase($0.kid, in: db) }
             return ((entries, changed), entries.map(\.deletionEvent))
         }
         for kid in stale { core.keys.forget(kid) }

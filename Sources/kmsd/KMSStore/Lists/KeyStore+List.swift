@@ -42,6 +42,7 @@ package struct KeyQuery: Sendable {
     package var creator: String?
     package var filter: ListFilter?
     package var showsDestroyed = false
+    package var showsDeleted: Bool = false
     package var customMetadata: [String: String] = [:]
     package var sort = Sort.kid
     package var isDescending = false
@@ -78,7 +79,7 @@ extension KeyQuery {
     /// The query for all objects that the caller can see.
     func unfiltered(showsDestroyed: Bool) -> KeyQuery {
         var all = KeyQuery(account: account, groups: groups)
-        all.showsDestroyed = showsDestroyed
+        (all.showsDestroyed, all.showsDeleted) = (showsDestroyed, showsDeleted)
         return all
     }
 
@@ -178,8 +179,10 @@ extension KeyStore {
             condition += " AND \(plus)group_id IN (SELECT value FROM json_each(?))"
             arguments += [try StoredJSON.text(groups)]
         }
+        if !query.showsDeleted { condition += " AND \(DeletionSchedule.isNotDeleted)" }
+        let nameColumn = query.showsDeleted ? "json_extract(attributes, '$.name')" : "name"
         for (column, value) in [
-            ("name", query.name), ("group_id", query.groupID), ("obj_type", query.objType?.rawValue),
+            (nameColumn, query.name), ("group_id", query.groupID), ("obj_type", query.objType?.rawValue),
         ] {
             guard let value else { continue }
             condition += " AND \(plus)\(column) = ?"

@@ -16,7 +16,7 @@ package struct ListFilter: Sendable {
     package let condition: String
     package let arguments: [DatabaseValue]
     /// Names of all that it looks at.
-    let fields: Set<String>
+    package let fields: Set<String>
 
     /// - Throws: `KMSError` 400 that says which part is not understood.
     package static func ofObjects(_ text: String) throws(KMSError) -> ListFilter {

@@ -22,8 +22,6 @@ extension Policy {
         /// In which the object must be, and enabled; nil: in any.
         var states: States?
         var isChange = false
-        /// The action passes the key or its name to another object, which would outlive a scheduled deletion.
-        var hasSuccessor = false
 
         static var reading: Need { Need(isReading: true) }
 
@@ -33,8 +31,8 @@ extension Policy {
             Need(permission: permission, otherPermission: other, operation: operation, states: states)
         }
 
-        static func change(_ permission: AppPermission, hasSuccessor: Bool = false) -> Need {
-            Need(permission: .manage, otherPermission: permission, isChange: true, hasSuccessor: hasSuccessor)
+        static func change(_ permission: AppPermission) -> Need {
+            Need(permission: .manage, otherPermission: permission, isChange: true)
         }
     }
 
@@ -90,8 +88,8 @@ extension Policy.Action {
         case .delete: .change(.deleteSobjects)
         case .destroy: .change(.destroySobjects)
         case .deletePrivate: .change(.deleteKeyMaterial)
-        case .copy: .change(.copySobjects, hasSuccessor: true)
-        case .rotate: .change(.rotateSobjects, hasSuccessor: true)
+        case .copy: .change(.copySobjects)
+        case .rotate: .change(.rotateSobjects)
         case .updateProfile: .change(.updateSobjectsProfile)
         case .updateKeyOps: .change(.updateKeyOps)
         case .updateEnabledState: .change(.updateSobjectsEnabledState)

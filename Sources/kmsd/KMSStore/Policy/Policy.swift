@@ -67,6 +67,5 @@ package enum Policy {
         if need.isChange, case .app = principal, !object.keyOps.contains(.appManageable) {
             throw .operationNotAllowed
         }
-        if need.hasSuccessor, let deletion = object.scheduledDeletion { throw .pending(deletion) }
     }
 }

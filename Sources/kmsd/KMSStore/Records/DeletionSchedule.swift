@@ -13,16 +13,19 @@ package enum DeletionSchedule {
         package let fullPeriod: Int64
         fileprivate let account: String
         fileprivate let group: String
+        private let keepsObject: Bool
 
         fileprivate init(_ row: Row) throws {
             (kid, name, account, group) = (row["kid"], row["name"], row["acct_id"], row["group_id"])
             let deletion = try StoredJSON.value(ScheduledDeletion.self, row["deletion"] as String)
-            date = deletion.date
+            (date, keepsObject) = (deletion.date, deletion.keepsObject == true)
             fullPeriod = min(
                 max(deletion.delay ?? 0, ScheduledDeletion.defaultDelay), ScheduledDeletion.delays.upperBound)
         }
 
-        package var deletionEvent: AuditEvent { event("The waiting period ended, and \(name.quoted) was deleted") }
+        package var deletionEvent: AuditEvent {
+            event("The waiting period ended, and \(keepsObject ? "the key material of " : "")\(name.quoted) was deleted")
+        }
 
         package func postponementEvent(because reason: String) -> AuditEvent {
             var warning = event("The deletion of \(name.quoted) was postponed to \(date.rfc3339), because \(reason)")
@@ -40,11 +43,25 @@ package enum DeletionSchedule {
     private static var date: String { "json_extract(attributes, '$.scheduled_deletion.date')" }
     private static var scheduled: String { "sobject INDEXED BY sobject_by_deletion WHERE \(date) IS NOT NULL" }
     private static var select: String {
-        "SELECT kid, name, acct_id, group_id, json_extract(attributes, '$.scheduled_deletion') AS deletion"
+        """
+        SELECT kid, json_extract(attributes, '$.name') AS name, acct_id, group_id,
+            json_extract(attributes, '$.scheduled_deletion') AS deletion
+        """
     }
 
     /// An SQL condition on a row of `sobject` that does not read its JSON.
     static var isPending: String { "(sobject.rowid IN (SELECT rowid FROM \(scheduled)))" }
+
+    /// `!Sobject.isDeleted` in SQL. With `sobject_by_facts`, it reads only the JSON of disabled objects.
+    static var isNotDeleted: String {
+        """
+        (json_extract(attributes, '$.enabled') IS NOT 0 OR \(date) IS NULL
+            OR json_extract(attributes, '$.scheduled_deletion.keeps_object') IS 1)
+        """
+    }
+
+    /// An SQL condition on a row of `sobject`: it has a secret value that is not deleted.
+    static var hasSecret: String { "(sealed_value IS NOT NULL AND \(date) IS NULL)" }
 
     /// All scheduled deletions, the earliest first.
     package static func all(in db: Database) throws -> [Entry] {
@@ -59,7 +76,7 @@ package enum DeletionSchedule {
 
     /// - Returns: the changed entry; nil if the deletion was cancelled, or is not before `date`.
     package static func postpone(_ entry: Entry, to date: Timestamp, in db: Database) throws -> Entry? {
-        guard var record = try KeyStore.find(kid: entry.kid, account: entry.account, in: db),
+        guard var record = try KeyStore.find(kid: entry.kid, account: entry.account, orDeleted: true, in: db),
             let deletion = record.object.scheduledDeletion, deletion.date < date
         else { return nil }
         record.object.scheduledDeletion?.date = date

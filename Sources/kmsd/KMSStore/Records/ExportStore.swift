@@ -46,7 +46,7 @@ package enum ExportStore {
     package static func keys(of scope: Scope, id: String, in db: Database) throws -> [Key] {
         let statement = try db.cachedStatement(
             sql: """
-                SELECT kid, name, acct_id, group_id, json_extract(attributes, '$.key_ops') FROM sobject
+                SELECT kid, attributes ->> '$.name', acct_id, group_id, json_extract(attributes, '$.key_ops') FROM sobject
                 WHERE \(scope.column) = ? AND sealed_value IS NOT NULL ORDER BY name
                 """)
         return try Row.fetchAll(statement, arguments: [id]).map { row in

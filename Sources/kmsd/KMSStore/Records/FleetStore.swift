@@ -64,7 +64,7 @@ package enum FleetStore {
     ) throws -> [String: String] {
         let sql = """
             SELECT name, group_id, obj_type FROM json_each(?) AS wanted
-            CROSS JOIN sobject ON acct_id = ? AND name = wanted.value WHERE sealed_value IS NOT NULL
+            CROSS JOIN sobject ON acct_id = ? AND name = wanted.value WHERE \(DeletionSchedule.hasSecret)
             """
         let rows = try Row.fetchCursor(db, sql: sql, arguments: [try StoredJSON.text(names), account])
         var groups: [String: String] = [:]
@@ -82,7 +82,7 @@ package enum FleetStore {
     ) throws -> (name: String, createdAt: Int64)? {
         let sql = """
             SELECT name, json_extract(attributes, '$.created_at') AS created FROM sobject INDEXED BY sobject_by_facts
-            WHERE acct_id = ?1 AND created >= ?2 AND obj_type NOT IN ('CERTIFICATE', 'OPAQUE') AND sealed_value IS NOT NULL
+            WHERE acct_id = ?1 AND created >= ?2 AND obj_type NOT IN ('CERTIFICATE', 'OPAQUE') AND \(DeletionSchedule.hasSecret)
                 AND (?3 IS NULL OR group_id IN (SELECT value FROM json_each(?3)))
             ORDER BY created LIMIT 1
             """

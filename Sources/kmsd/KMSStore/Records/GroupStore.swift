@@ -30,13 +30,20 @@ package enum GroupStore {
 
     /// - Throws: `KMSError` 409 while the group holds objects, apps or plugins.
     package static func delete(_ id: String, in db: Database) throws {
-        let objects = try Int.fetchOne(db, sql: "SELECT count(*) FROM sobject WHERE group_id = ?", arguments: [id]) ?? 0
+        let inGroup = "SELECT count(*) FROM sobject WHERE group_id = ?"
+        let objects = try Int.fetchOne(db, sql: "\(inGroup) AND \(DeletionSchedule.isNotDeleted)", arguments: [id]) ?? 0
         let apps = try Int.fetchOne(db, sql: "SELECT count(*) FROM app_group WHERE group_id = ?", arguments: [id]) ?? 0
         let plugins = try PluginStore.count(inGroup: id, in: db)
         guard objects == 0, apps == 0, plugins == 0 else {
             throw KMSError.conflict(
                 "The group is in use by \(objects) security object(s), \(apps) app(s) and \(plugins) plugin(s); "
                     + "delete them first")
+        }
+        let deleted = try Int.fetchOne(db, sql: inGroup, arguments: [id]) ?? 0
+        guard deleted == 0 else {
+            throw KMSError.conflict(
+                "The group has \(deleted) deleted object(s) that can still be restored; wait until they are erased, "
+                    + "or find them with `kmsctl key list --deleted` and erase them with `kmsctl key delete --now`")
         }
         try db.execute(sql: "DELETE FROM \"group\" WHERE group_id = ?", arguments: [id])
     }

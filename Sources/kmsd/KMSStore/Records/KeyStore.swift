@@ -7,8 +7,11 @@ internal import KMSModel
 package struct KeyRecord: Sendable {
     package var kid: String
     package var object: Sobject
-    /// nil for public keys and certificates, whose value is public.
+    /// nil for public keys and certificates, whose value is public, and for deleted key material.
     package var sealedValue: [UInt8]?
+
+    /// The column `name`, which is unique. No object's name has a line break, so a deleted object blocks none.
+    package var storedName: String? { object.isDeleted ? object.name.map { "\($0)\n\(kid)" } : object.name }
 
     package init(kid: String, object: Sobject, sealedValue: [UInt8]?) {
         (self.kid, self.object, self.sealedValue) = (kid, object, sealedValue)
@@ -16,7 +19,7 @@ package struct KeyRecord: Sendable {
 }
 
 package enum KeyStore {
-    /// - Throws: `KMSError` 409 or `PendingNameConflict` when the account has an object of that name.
+    /// - Throws: `KMSError` 409 when the account has an object of that name.
     package static func insert(_ record: KeyRecord, in db: Database) throws {
         try checkName(record, in: db)
         try db.execute(
@@ -37,53 +40,39 @@ package enum KeyStore {
         try db.execute(
             sql: "UPDATE sobject SET name = ?, group_id = ?, attributes = ?, ends = ? WHERE kid = ?",
             arguments: [
-                record.object.name, record.object.groupID, try json(record.object), try end(of: record.object),
+                record.storedName, record.object.groupID, try json(record.object), try end(of: record.object),
                 record.kid,
             ])
     }
 
-    /// Takes the key material out; the attributes stay.
-    package static func eraseMaterial(_ kid: String, in db: Database) throws {
-        try db.execute(sql: "UPDATE sobject SET sealed_value = NULL WHERE kid = ?", arguments: [kid])
-    }
-
-    /// Deletes an object, and links its older and newer version to each other.
+    /// Erases for ever what is deleted of an object: all of it, or only its key material.
     ///
     /// - Returns: the IDs whose cached objects are now stale.
-    @discardableResult
-    package static func delete(_ kid: String, in db: Database) throws -> [String] {
-        let links = try Row.fetchOne(
-            db,
+    package static func erase(_ kid: String, in db: Database) throws -> [String] {
+        try db.execute(
             sql: """
-                SELECT json_extract(attributes, '$.links.replaced'), json_extract(attributes, '$.links.replacement')
-                FROM sobject WHERE kid = ?
+                UPDATE sobject SET sealed_value = NULL, attributes = json_remove(attributes, '$.scheduled_deletion')
+                WHERE kid = ? AND json_extract(attributes, '$.scheduled_deletion.keeps_object')
                 """, arguments: [kid])
+        guard db.changesCount == 0 else { return [kid] }
+        let neighbors = try VersionLinks.bypass(kid, in: db)
         try db.execute(sql: "DELETE FROM sobject WHERE kid = ?", arguments: [kid])
-        guard let links, let older = links[0] as String?, let newer = links[1] as String?, older != newer else {
-            return [kid]
-        }
-        for (version, link, target) in [(older, "$.links.replacement", newer), (newer, "$.links.replaced", older)] {
-            try db.execute(
-                sql: """
-                    UPDATE sobject SET attributes = json_set(attributes, ?, ?)
-                    WHERE kid = ? AND json_extract(attributes, ?) = ?
-                    """, arguments: [link, target, version, link, kid])
-        }
-        return [kid, older, newer]
+        return [kid] + neighbors
     }
 
-    package static func find(kid: String, account: String, in db: Database) throws -> KeyRecord? {
-        try Row.fetchOne(
+    package static func find(kid: String, account: String, orDeleted: Bool = false, in db: Database) throws -> KeyRecord? {
+        let record = try Row.fetchOne(
             db, sql: "SELECT *, \(UsageStore.lastUseOfObject) AS last_use FROM sobject WHERE kid = ? AND acct_id = ?",
             arguments: [kid, account]
         ).map { try authentic($0, in: db) }
+        return record?.object.isDeleted == true && !orDeleted ? nil : record
     }
 
     package static func find(name: String, account: String, in db: Database) throws -> KeyRecord? {
         try Row.fetchOne(
             db, sql: "SELECT *, \(UsageStore.lastUseOfObject) AS last_use FROM sobject WHERE name = ? AND acct_id = ?",
             arguments: [name, account]
-        ).map { try authentic($0, in: db) }
+        ).map { try authentic($0, in: db) }.flatMap { $0.object.isDeleted ? nil : $0 }
     }
 
     /// The earliest expiry or deactivation date of the certificates in use, in Unix time.
@@ -114,11 +103,13 @@ package enum KeyStore {
     private static func checkName(_ record: KeyRecord, in db: Database) throws {
         let owner = try String.fetchOne(
             db, sql: "SELECT kid FROM sobject WHERE name = ? AND acct_id = ?",
-            arguments: [record.object.name, record.object.acctID])
+            arguments: [record.storedName, record.object.acctID])
         guard let owner, owner != record.kid else { return }
-        let holder = try find(kid: owner, account: record.object.acctID ?? "", in: db)?.object
-        guard let holder, let deletion = holder.scheduledDeletion else { throw KMSError.objectExists }
-        throw PendingNameConflict(holder: holder, date: deletion.date)
+        guard let holder = try find(kid: owner, account: record.object.acctID ?? "", orDeleted: true, in: db),
+            holder.object.isDeleted
+        else { throw KMSError.objectExists }
+        // An earlier release has scheduled this deletion, and left the name in the column.
+        try db.execute(sql: "UPDATE sobject SET name = ? WHERE kid = ?", arguments: [holder.storedName, owner])
     }
 
     package static func record(_ row: Row) throws -> KeyRecord {
@@ -126,7 +117,8 @@ package enum KeyStore {
         let sealed: Data? = row["sealed_value"]
         var object = try StoredJSON.value(Sobject.self, attributes).settled
         object.lastusedAt = (row["last_use"] as Int64?).map(Timestamp.init(seconds:)) ?? .never
-        return KeyRecord(kid: row["kid"], object: object, sealedValue: sealed.map(Array.init))
+        let hasMaterial = object.scheduledDeletion?.previous == nil
+        return KeyRecord(kid: row["kid"], object: object, sealedValue: hasMaterial ? sealed.map(Array.init) : nil)
     }
 
     private static func authentic(_ row: Row, in db: Database) throws -> KeyRecord {

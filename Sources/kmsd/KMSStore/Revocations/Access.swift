@@ -90,7 +90,7 @@ package enum Access: Codable, Sendable {
             self = .plugin(try Self.plugin(id, in: db).map { PluginUse(isEnabled: $0.enabled, groups: $0.groups) })
         case .key:
             guard let object = try Self.key(id, in: db)?.object else { return nil }
-            self = .key(Key(object))
+            self = .key(Key(object.restored))
         case .login:
             guard let user = try UserStore.memberships(of: id, in: db).first else { return nil }
             self = .login(try Login(user, in: db))
@@ -150,7 +150,7 @@ extension Access.App {
 extension Access.Key {
     fileprivate init(_ object: Sobject) {
         self.init(
-            isEnabled: object.scheduledDeletion?.wasEnabled ?? object.enabled, state: object.state,
+            isEnabled: object.enabled, state: object.state,
             operations: object.keyOps, group: object.groupID, deactivation: object.deactivationDate,
             compromise: object.compromiseDate)
     }

@@ -94,9 +94,12 @@ package struct Replay {
     private func restrict(_ old: KeyRecord, to latest: Access.Key) throws -> [String] {
         var record = old
         var changes: [String] = []
-        let state = record.object.state
+        let restored = old.object.restored
+        let state = restored.state
         if latest.state == .compromised || latest.state == .deactivated, ![latest.state, .compromised, .destroyed].contains(state) {
-            (record.object.state, record.object.compromiseDate) = (latest.state, latest.compromise)
+            if record.object.state != .destroyed { record.object.state = latest.state }
+            record.object.scheduledDeletion?.previous?.state = latest.state
+            record.object.compromiseDate = latest.compromise
             changes.append("revoked")
         }
         if let end = latest.deactivation, record.object.deactivationDate.map({ end < $0 }) ?? true {
@@ -112,12 +115,13 @@ package struct Replay {
                 isEnabled = false
             }
         }
-        if !isEnabled, record.object.scheduledDeletion?.wasEnabled ?? record.object.enabled {
+        if !isEnabled, restored.enabled {
             record.object.enabled = false
             record.object.scheduledDeletion?.wasEnabled = false
             changes.append("disabled")
         }
-        if !record.object.keyOps.values.isSubset(of: latest.operations.values) {
+        if !restored.keyOps.values.isSubset(of: latest.operations.values) {
+            record.object.scheduledDeletion?.previous?.keyOps.values.formIntersection(latest.operations.values)
             record.object.keyOps.values.formIntersection(latest.operations.values)
             changes.append("fewer operations")
         }

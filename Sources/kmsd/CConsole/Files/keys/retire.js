@@ -17,6 +17,9 @@ const path = ({ kid }) => `/crypto/v1/keys/${kid}`;
 export const noun = ({ obj_type: type }) => ({ CERTIFICATE: "certificate", SECRET: "secret", OPAQUE: "value" })[type] ?? "key";
 
 /** @param {SecurityObject} object */
+export const isDeleted = ({ scheduled_deletion: pending }) => Boolean(pending && !pending.keeps_object);
+
+/** @param {SecurityObject} object */
 export const deletionTime = (object) => exact(Number(time(object.scheduled_deletion?.date)));
 
 /** @param {SecurityObject} object @param {boolean} enabled @param {() => unknown} changed */
@@ -38,7 +41,7 @@ async function disable(object, changed) {
 }
 
 /** @param {SecurityObject} object */
-export const canRevoke = ({ state = "Active" }) => !["Destroyed", "Compromised"].includes(state);
+export const canRevoke = (object) => !isDeleted(object) && !["Destroyed", "Compromised"].includes(object.state ?? "Active");
 
 /** @param {SecurityObject} object @param {() => unknown} changed */
 export async function revoke(object, changed) {
@@ -64,48 +67,54 @@ async function restore(object, changed) {
 }
 
 /**
- * Restore, Disable or Enable; null for a destroyed object.
+ * Null unless the object or its key material is deleted.
+ * @param {SecurityObject} object
+ * @param {() => unknown} changed
+ */
+export const restoration = (object, changed) => (object.scheduled_deletion ? { title: "Restore", act: () => restore(object, changed) } : null);
+
+/**
+ * Disable or Enable; null for a deleted or destroyed object.
  * @param {SecurityObject} object
  * @param {() => unknown} changed
  * @returns {import("../dialog.js").Item | null}
  */
 export function toggle(object, changed) {
-  if (object.scheduled_deletion) return { title: "Restore", act: () => restore(object, changed) };
-  if (object.state === "Destroyed") return null;
+  if (isDeleted(object) || object.state === "Destroyed") return null;
   return object.enabled ? { title: "Disable", act: () => disable(object, changed) } : { title: "Enable", act: () => setEnabled(object, true, changed) };
 }
 
 /** @param {SecurityObject} object @param {() => unknown} changed */
 export async function scheduleDeletion(object, changed) {
-  const scope = await versionScope(object, "Delete", (one) => !one.scheduled_deletion);
+  const scope = await versionScope(object, "Delete", () => true);
   let scheduled = object;
   dialog(`Delete “${versionName(object)}”?`, [
     await dependents(object),
-    h("p", {}, "It will be disabled immediately, so clients that use it will fail. You can restore it until the waiting period ends.",
-      " After that, it is deleted permanently."),
+    h("p", {}, "Clients that use it will fail immediately, and its name becomes free. Until the waiting period ends, you can find it",
+      " with the state filter “Deleted”, and restore it. After that, it is erased permanently."),
     field("Waiting period in days", h("input", { name: "days", type: "number", min: 1, max: 365, value: 7, required: true })),
     scope.element,
-  ], { action: "Schedule deletion", danger: true, async submit(form) {
+  ], { action: "Delete", danger: true, async submit(form) {
     const subject = await scope.apply(async (one) => {
       scheduled = await ask("POST", `${path(one)}/scheduled_deletion`, { body: { delay_seconds: Number(form.get("days")) * 86_400 } });
     });
-    notify(`${subject} will be deleted on ${deletionTime(scheduled)}.`);
+    notify(`${subject} was deleted. You can restore it until ${deletionTime(scheduled)}.`);
     changed();
   } });
 }
 
 /**
- * The notice before a step that cannot be undone. Such a step applies to one version.
+ * The notice before a step that applies to only one version.
  * @param {SecurityObject} object
  */
 const finalNotice = async (object) => h("div", { class: "fields" }, await dependents(object), stillUsable(await otherVersions(object)));
 
 /** @param {SecurityObject} object */
 export const deleteNow = async (object) => deletion({
-  name: versionName(object), notice: await finalNotice(object),
+  name: versionName(object), notice: isDeleted(object) ? undefined : await finalNotice(object),
   sentence: "This skips the waiting period, and cannot be undone.",
   async remove() {
-    await ask("DELETE", path(object));
+    await ask("DELETE", `${path(object)}?now=true`);
     notify(`“${versionName(object)}” was deleted.`);
     location.replace("#/keys");
   },
@@ -115,7 +124,7 @@ export const deleteNow = async (object) => deletion({
 export const destroy = async (object, changed) => deletion({
   name: versionName(object), action: "Destroy", notice: await finalNotice(object),
   instead: object.enabled ? { title: "Disable instead", act: () => setEnabled(object, false, changed) } : undefined,
-  sentence: `This erases the ${noun(object)} immediately, and cannot be undone. The object's name and history are kept.`,
+  sentence: `The ${noun(object)} stops working immediately, and is erased permanently after seven days. The object's name and history are kept.`,
   async remove() {
     await ask("POST", `${path(object)}/destroy`);
     changed();

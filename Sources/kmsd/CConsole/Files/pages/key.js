@@ -11,7 +11,7 @@ import { actions } from "../keyactions.js";
 import { canRequest, certificateOf, createCSR, importCertificate, previousCertificate } from "../keys/certify.js";
 import { callers, usedBy } from "../keys/lastuse.js";
 import { nginxPanel, sitePanel } from "../keys/nginx.js";
-import { deletionTime } from "../keys/retire.js";
+import { deletionTime, isDeleted } from "../keys/retire.js";
 import { stillUsable } from "../keys/scope.js";
 import { siteExpiryNote, siteOf } from "../keys/site.js";
 import { tokenPanel } from "../keys/token.js";
@@ -111,7 +111,15 @@ async function history(object, site) {
 export async function key({ id, query, note }) {
   const path = `/crypto/v1/keys/${id}`;
   /** @type {SecurityObject} */
-  const object = await ask("GET", path);
+  const object = await ask("GET", path, { query: { show_deleted: true } });
+  const events = () => panel("Latest events", later(() => latest({ object_id: id }, "No events yet."), "lines"),
+    h("a", { href: `#/audit?object=${id}` }, "View all events"));
+  if (isDeleted(object)) {
+    return view(backTo("Security Objects", "#/keys"),
+      heading(name(keyName(object)), state(object), ...(mayChange() ? actions(object, reloadPage) : [])),
+      banner(`This object is deleted, and will be erased permanently on ${deletionTime(object)}.`),
+      panel("Details", later(async () => details(object, undefined), "lines")), events());
+  }
   if (object.obj_type === "OPAQUE" && object.custom_metadata?.["kms-renewer"] && object.creator?.user && object.enabled) {
     return view(backTo("Security Objects", "#/keys"), heading(name(object.name)),
       panel("Renewer record", h("p", {}, "This is no key: it tells the web servers who renews their certificates. To end all renewals of its group, run ",
@@ -131,7 +139,7 @@ export async function key({ id, query, note }) {
   return view(backTo("Security Objects", "#/keys"),
     heading(name(keyName(object)), isOlder(object) && badge("Older version"), state(object), ...(mayChange() ? actions(object, reloadPage) : [])),
     !isUsable(object) && !isOlder(object) && stillUsable(await otherVersions(object)),
-    object.scheduled_deletion && banner(`This object is disabled, and will be deleted permanently on ${deletionTime(object)}.`),
+    object.scheduled_deletion && banner(`Its key material is deleted, and will be erased permanently on ${deletionTime(object)}.`),
     previous && base64(previous.publicKey) !== object.pub_key
       && banner(`This key has no certificate yet: “${previous.object.name}” belongs to an older version. Create a CSR, then import the certificate.`),
     h("div", { class: "columns" },
@@ -142,6 +150,5 @@ export async function key({ id, query, note }) {
     later(() => history(object, site), "optional"),
     object.state !== "Destroyed" && later(() => tokenPanel(object), "optional"),
     nginx,
-    panel("Latest events", later(() => latest({ object_id: id }, "No events yet."), "lines"),
-      h("a", { href: `#/audit?object=${id}` }, "View all events")));
+    events());
 }

@@ -8,7 +8,7 @@ import { h, icon } from "../dom.js";
 import { soonDays } from "../expiry.js";
 import { exportMenu } from "../export.js";
 import { lastUseCell, unusedFilter, unusedFor } from "../keys/lastuse.js";
-import { canRevoke, revoke, scheduleDeletion, toggle } from "../keys/retire.js";
+import { canRevoke, isDeleted, restoration, revoke, scheduleDeletion, toggle } from "../keys/retire.js";
 import { siteExpiryNote, sitesOfChains } from "../keys/site.js";
 import { isOlder, isUsable, keyName, objectsWithIds, versionDate, versionName } from "../keys/versions.js";
 import { badge, emptyPage, heading, name, view } from "../parts.js";
@@ -33,7 +33,7 @@ import { listing } from "../table.js";
  * @property {string} [lastused_at]
  * @property {string} [activation_date]
  * @property {string} [deactivation_date]
- * @property {{ date: string }} [scheduled_deletion]
+ * @property {{ date: string, keeps_object?: boolean }} [scheduled_deletion]
  * @property {string} [value]
  * @property {string} [pub_key]
  * @property {{ signature_policy?: { padding?: { PSS?: { mgf?: { mgf1?: { hash?: string } } } } }[] }} [rsa]
@@ -64,7 +64,7 @@ export function kind({ obj_type: type, elliptic_curve: curve, key_size: size, pu
 
 /** @param {SecurityObject} object */
 export function state({ enabled, state = "Active", scheduled_deletion: pending }) {
-  if (pending) return badge("Pending deletion", "bad");
+  if (pending && !pending.keeps_object) return badge("Deleted", "bad");
   if (state === "Active" || state === "PreActive") {
     if (!enabled) return badge("Disabled", "warn");
     return state === "Active" ? badge("Active", "good") : badge("Not yet active");
@@ -171,7 +171,7 @@ export async function keys(place) {
     filters: [
       { name: "type", label: "All types", options: types.map((type) => [type, type]) },
       { name: "state", label: "All states", options: [["Active", "Active"], ["Disabled", "Disabled"], ["PreActive", "Not yet active"],
-        ["Deactivated", "Deactivated"], ["Compromised", "Compromised"], ["Destroyed", "Destroyed"], ["pending", "Pending deletion"],
+        ["Deactivated", "Deactivated"], ["Compromised", "Compromised"], ["Destroyed", "Destroyed"], ["pending", "Deleted"],
         ["ending", `Expires within ${soonDays} days`]] },
       { name: "group", label: "All groups", options: groups.map((group) => [group.group_id, group.name]) },
       unusedFilter,
@@ -183,14 +183,15 @@ export async function keys(place) {
       { title: "Type", from: "medium", cell: kind },
       { title: "Group", from: "wide", cell: (object) => name(names.get(object.group_id)) },
       { title: "State", cell: (object) => h("div", {}, state(object),
-        object.scheduled_deletion && h("small", { class: "detail" }, when(time(object.scheduled_deletion.date))),
+        object.scheduled_deletion && h("small", { class: "detail" }, "erased ", when(time(object.scheduled_deletion.date))),
         object.hasUsableVersion && h("small", { class: "detail soon" }, "older version active")) },
       { title: "Expires", from: "medium", cell: expiryCell },
       { title: "Last used", sort: "lastused_at", from: "medium", cell: (object) => lastUseCell(object, place.query.has("unused")) },
       { title: "Actions", kind: "actions", from: "medium", cell: (object) => mayChange() && menu(`Actions for ${versionName(object)}`, [
+        restoration(object, () => reload()),
         toggle(object, () => reload()),
         canRevoke(object) && { title: "Revoke…", danger: true, act: () => revoke(object, () => reload()) },
-        !object.scheduled_deletion && { title: "Delete…", danger: true, act: () => scheduleDeletion(object, () => reload()) }]) },
+        !isDeleted(object) && { title: "Delete…", danger: true, act: () => scheduleDeletion(object, () => reload()) }]) },
     ],
     load: loadRows,
     empty: () => emptyPage("keys", "No security objects yet",

@@ -49,9 +49,8 @@ struct KeyChange: Sendable {
         if let description = try FieldRules.description(request.description) { object.description = description }
         if let metadata = try FieldRules.metadata(request.customMetadata) { object.customMetadata = metadata }
         if let enabled = request.enabled {
-            if enabled, let deletion = object.scheduledDeletion { throw .pending(deletion) }
             object.enabled = enabled
-            object.scheduledDeletion?.wasEnabled = false
+            object.scheduledDeletion?.wasEnabled = enabled
         }
         if let wanted = request.keyOps {
             let operations = try KeyRules.checked(

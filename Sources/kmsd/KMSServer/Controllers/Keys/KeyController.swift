@@ -2,7 +2,7 @@ internal import FortanixAPI
 internal import Hummingbird
 internal import KMSStore
 
-/// /crypto/v1/keys: security objects are made, listed, shown, changed, exported and deleted.
+/// /crypto/v1/keys: security objects are made, listed, shown, changed and exported.
 struct KeyController {
     let core: KMSCore
 
@@ -18,8 +18,9 @@ struct KeyController {
         routes.on(.get, "/crypto/v1/keys") { request, _, principal in
             try await list(try KeyQuery(Query(request), principal), Query(request))
         }
-        routes.on(.get, "/crypto/v1/keys/:kid") { _, context, principal in
-            try await info(SobjectDescriptor(kid: context.kid), principal)
+        routes.on(.get, "/crypto/v1/keys/:kid") { request, context, principal in
+            if try Query(request).flag("show_deleted") { return try await infoOfAny(context.kid, principal) }
+            return try await info(SobjectDescriptor(kid: context.kid), principal)
         }
         routes.on(.post, "/crypto/v1/keys/info") { request, _, principal in
             try await info(try await request.json(SobjectDescriptor.self), principal)
@@ -28,7 +29,6 @@ struct KeyController {
             try await update(
                 try await request.json(KeyChange.Body.self, refusing: RefusedField.ofObjects), context, principal)
         }
-        routes.on(.delete, "/crypto/v1/keys/:kid") { _, context, principal in try await delete(context, principal) }
         routes.on(.get, "/crypto/v1/keys/:kid/export") { _, context, principal in
             try await export(SobjectDescriptor(kid: context.kid), context, principal)
         }
@@ -81,19 +81,13 @@ struct KeyController {
             })
     }
 
-    private func delete(_ context: KMSContext, _ principal: Principal) async throws -> Response {
-        let kid = context.kid
-        let stale: [String] = try await core.change(by: principal, context) { db in
-            guard let object = try KeyStore.find(kid: kid, account: principal.acctID, in: db)?.object else {
-                throw KMSError.noSuchObject
-            }
-            try Policy.check(principal, may: .delete, object)
-            let changed = try KeyStore.delete(kid, in: db)
-            let message = AuditVerb.deleted.message(by: principal, object.quotedLabel)
-            return (changed, AuditEvent(.administrative, message, by: principal, context).about(object))
+    private func infoOfAny(_ kid: String, _ principal: Principal) async throws -> Response {
+        let record = try await core.pool.read { db in
+            try KeyStore.find(kid: kid, account: principal.acctID, orDeleted: true, in: db)
         }
-        for id in stale { core.keys.forget(id) }
-        return .noContent
+        guard let object = record?.object, object.isDeleted else { return try await info(SobjectDescriptor(kid: kid), principal) }
+        try Policy.check(principal, may: .read, object)
+        return try .json(object)
     }
 
     private func info(_ descriptor: SobjectDescriptor, _ principal: Principal) async throws -> Response {

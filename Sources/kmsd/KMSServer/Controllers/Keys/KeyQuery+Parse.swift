@@ -11,6 +11,7 @@ extension KeyQuery {
         creator = parameters.text("creator")?.lowercased()
         filter = try parameters.text("filter").map { text throws(KMSError) in try ListFilter.ofObjects(text) }
         showsDestroyed = try parameters.flag("show_destroyed")
+        showsDeleted = try parameters.flag("show_deleted") || filter?.fields.contains("pending_deletion") == true
         groupID = parameters.text("group_id")?.lowercased()
         objType = try parameters.value("obj_type", as: ObjectType.self)
         (limit, offset) = try parameters.page()
@@ -20,6 +21,9 @@ extension KeyQuery {
         guard folded == nil || (start == nil && [.name, .lastUse].contains(sort)) else {
             throw .badRequest(
                 "Query parameter \"fold\" requires sorting by name or lastused_at, and \"offset\" instead of \"start\"")
+        }
+        guard !showsDeleted || start == nil || sort != .name else {
+            throw .badRequest("Deleted objects can share a name; sort by kid, or use \"offset\" instead of \"start\"")
         }
         for (name, value) in parameters.items {
             if name.hasPrefix("custom_metadata.") { customMetadata[String(name.dropFirst(16))] = value }

@@ -16,12 +16,6 @@ struct LifeCycleController {
         routes.on(.post, "/crypto/v1/keys/:kid/revoke") { request, context, principal in
             try await revoke(try await request.json(RevocationRequest.self), context, principal)
         }
-        routes.on(.post, "/crypto/v1/keys/:kid/destroy") { _, context, principal in
-            try await destroy(context, principal)
-        }
-        routes.on(.delete, "/crypto/v1/keys/:kid/private") { _, context, principal in
-            try await deletePrivate(context, principal)
-        }
         routes.on(.post, "/crypto/v1/keys/persist") { request, context, principal in
             let body = try await request.json(PersistKeyRequest.self, refusing: RefusedField.ofObjects)
             return try await persist(body, context, principal)
@@ -63,36 +57,6 @@ struct LifeCycleController {
             object.state = isCompromised ? .compromised : .deactivated
             object.deactivationDate = min(object.deactivationDate ?? .now, .now)
             if isCompromised { object.compromiseDate = object.compromiseDate ?? .now }
-        }
-        return .noContent
-    }
-
-    private func destroy(_ context: KMSContext, _ principal: Principal) async throws -> Response {
-        let kid = context.kid
-        _ = try await core.modify(kid, .destroyed, context, principal) { object, db in
-            try Policy.check(principal, may: .destroy, object)
-            guard object.state != .destroyed else { throw KMSError.noMaterial }
-            object.state = .destroyed
-            object.destructionDate = .now
-            object.value = nil
-            object.pubKey = nil
-            try KeyStore.eraseMaterial(kid, in: db)
-        }
-        return .noContent
-    }
-
-    /// The public half stays and can do what a public key can.
-    private func deletePrivate(_ context: KMSContext, _ principal: Principal) async throws -> Response {
-        let kid = context.kid
-        _ = try await core.modify(kid, .deletedPrivateKey, context, principal) { object, db in
-            try Policy.check(principal, may: .deletePrivate, object)
-            guard object.objType.isAsymmetric, !object.publicOnly, object.state != .destroyed else {
-                throw KMSError.badRequest("The object has no private key")
-            }
-            object.publicOnly = true
-            let possible = KeyRules.operations(object.objType, object.ellipticCurve, publicOnly: true).values
-            object.keyOps = KeyOperations(object.keyOps.values.intersection(possible))
-            try KeyStore.eraseMaterial(kid, in: db)
         }
         return .noContent
     }
