@@ -2,8 +2,10 @@
 import FortanixAPI
 import GRDB
 import HTTPTypes
+import KMSMaintenance
 import KMSModel
 import KMSServer
+import KMSStore
 import Testing
 
 @Suite("Deletion of keys and groups")
@@ -24,11 +26,10 @@ struct DeletionTests {
             let attempts: [(HTTPRequest.Method, String, String)] = [
                 (.post, path, #"{"delay_seconds":1}"#), (.patch, "keys/\(kid)", #"{"enabled":true}"#),
                 (.post, "keys/copy", #"{"key":{"name":"k"},"name":"c"}"#), (.post, "keys/rekey", #"{"name":"k"}"#),
-                (.post, "keys", #"{"name":"k","obj_type":"AES","key_size":128}"#),
             ]
             for (method, path, body) in attempts {
                 try await kms.ask(method, "/crypto/v1/" + path, body, as: app.authorization)
-                    .expect(409, "scheduled for deletion")
+                    .expect(404)
             }
             try await kms.ask(.delete, "/crypto/v1/" + path, as: app.authorization).expect(200, #""enabled":true"#)
             #expect(try await kms.stored(kid)?.scheduledDeletion == nil)
@@ -51,7 +52,7 @@ struct DeletionTests {
             }
             let overdue = """
                 UPDATE sobject SET attributes = json_set(attributes, '$.scheduled_deletion.date', '20200101T000000Z')
-                WHERE name = 'in 1'
+                WHERE attributes ->> '$.name' = 'in 1'
                 """
             try await kms.execute(overdue)
             let watch = DeletionWatch(core: kms.core, logger: TestKMS.logger)
@@ -69,22 +70,141 @@ struct DeletionTests {
                 await watch.start()
             }
             try await kms.ask(.get, "/crypto/v1/keys/\(kids[0])", as: app.authorization).expect(404)
-            #expect(try await kms.ask(.get, "/crypto/v1/keys", as: app.authorization).json([Sobject].self).count == 2)
+            #expect(try await kms.ask(.get, "/crypto/v1/keys", as: app.authorization).json([Sobject].self).isEmpty)
+            #expect(try await Set(kms.listed("show_deleted=true", app)) == Set(kids.dropFirst()))
             #expect(try await kms.records(#"The waiting period ended, and "in 1" was deleted"#) == 1)
         }
     }
 
-    @Test("destroying a key, or deleting its private half, erases the stored value")
-    func erasure() async throws {
+    /// Each request that takes key material away.
+    private static let deletions: [(HTTPRequest.Method, String)] = [
+        (.delete, ""), (.post, "/destroy"), (.delete, "/private"),
+    ]
+
+    @Test("each way to delete a key can be undone for seven days", arguments: deletions)
+    func undoing(method: HTTPRequest.Method, end: String) async throws {
         try await TestKMS.run { kms in
             let app = try await kms.app("web")
-            try await kms.signingKey("kept", app)
-            for (method, end) in [(HTTPRequest.Method.post, "destroy"), (.delete, "private")] {
-                let kid = try await kms.signingKey(end, app)
-                try await kms.ask(method, "/crypto/v1/keys/\(kid)/\(end)", as: app.authorization).expect(204)
+            let fields =
+                #""obj_type":"EC","elliptic_curve":"NistP256","key_ops":["SIGN","VERIFY","EXPORT","APPMANAGEABLE"]"#
+            let kid = try #require(await kms.key(#"{"name":"k",\#(fields)}"#, app).kid)
+            let path = "/crypto/v1/keys/\(kid)"
+            func exported() async throws -> Sobject? {
+                try? await kms.ask(.get, path + "/export", as: app.authorization).json(Sobject.self)
             }
-            let sql = "SELECT name FROM sobject WHERE sealed_value IS NOT NULL"
-            #expect(try await kms.core.pool.read { try String.fetchAll($0, sql: sql) } == ["kept"])
+            let before = try #require(await exported())
+            #expect(try await kms.signs(kid, as: app))
+            let start = Timestamp.now.seconds
+            try await kms.ask(method, path + end, as: app.authorization).expect(204)
+            #expect(try await !kms.signs(kid, as: app))
+            #expect(try await exported()?.value != before.value)
+            #expect(try await kms.stored(kid)?.scheduledDeletion?.date.seconds ?? 0 >= start + 7 * 86_400)
+            #expect(try Verification.run(kms.directory, masterKey: .init()) { _ in }.findings == 0)
+            // C_DestroyObject deletes the public key next.
+            if !end.isEmpty { try await kms.ask(.delete, path, as: app.authorization).expect(204) }
+            try await kms.ask(.delete, path + "/scheduled_deletion", as: app.authorization).expect(200)
+            #expect(try await kms.signs(kid, as: app))
+            let after = try #require(await exported())
+            #expect(after.value == before.value && after.pubKey == before.pubKey && after.keyOps == before.keyOps)
+        }
+    }
+
+    @Test("key material is erased only by now=true, or when its time ends", arguments: deletions)
+    func erasure(method: HTTPRequest.Method, end: String) async throws {
+        try await TestKMS.run { kms in
+            let app = try await kms.app("web")
+            let watch = DeletionWatch(core: kms.core, logger: TestKMS.logger)
+            var kids: [String] = []
+            for queries in [[""], ["?now=true"], ["", "?now=true"]] {
+                let kid = try await kms.signingKey("k\(kids.count)", app)
+                try await kms.ask(method, "/crypto/v1/keys/\(kid)\(end)?now=yes", as: app.authorization).expect(400)
+                for query in queries {
+                    try await kms.ask(method, "/crypto/v1/keys/\(kid)\(end)\(query)", as: app.authorization).expect(204)
+                }
+                kids.append(kid)
+            }
+            func withMaterial() async throws -> [String] {
+                try await kms.core.pool.read {
+                    try String.fetchAll($0, sql: "SELECT kid FROM sobject WHERE sealed_value IS NOT NULL")
+                }
+            }
+            #expect(try await withMaterial() == [kids[0]])
+            // A check that comes late postpones the erasure.
+            for _ in 0..<20 {
+                guard try await !withMaterial().isEmpty else { break }
+                try await kms.execute(
+                    "UPDATE sobject SET attributes = json_replace(attributes, '$.scheduled_deletion.date', '20200101T000000Z')"
+                )
+                await watch.start()
+            }
+            #expect(try await withMaterial().isEmpty)
+            #expect(try await kms.listed("show_deleted=true&show_destroyed=true", app).count == (end.isEmpty ? 0 : 3))
+            #expect(try Verification.run(kms.directory, masterKey: .init()) { _ in }.findings == 0)
+        }
+    }
+
+    @Test("a deleted key is gone for clients, and its name and PKCS#11 ID are free", arguments: [false, true])
+    func names(isOfEarlierRelease: Bool) async throws {
+        try await TestKMS.run { kms in
+            let app = try await kms.app("web")
+            let body = #"{"name":"k","obj_type":"AES","key_size":128,"custom_metadata":{"pkcs11-id":"a"}}"#
+            var kids: [String] = []
+            for _ in 0..<2 {
+                let kid = try #require(await kms.key(body, app).kid)
+                let path = "/crypto/v1/keys/\(kid)"
+                try await kms.ask(.delete, path, as: app.authorization).expect(204)
+                if isOfEarlierRelease { try await kms.execute("UPDATE sobject SET name = 'k' WHERE kid = '\(kid)'") }
+                for method in [HTTPRequest.Method.get, .delete] {
+                    try await kms.ask(method, path, as: app.authorization).expect(404)
+                }
+                try await kms.post("keys/info", #"{"name":"k"}"#, app).expect(404)
+                try await kms.ask(.get, path + "?show_deleted=true", as: app.authorization).expect(200, #""name":"k""#)
+                kids.append(kid)
+            }
+            let present = try #require(await kms.key(body, app).kid)
+            for query in ["", "name=k", "pkcs11_label=k", "pkcs11_id=YQ", "fold=true", "sort=name&obj_type=AES"] {
+                #expect(try await kms.listed(query, app) == [present], "\(query)")
+            }
+            #expect(try await kms.listed("name=k&show_deleted=true", app) == (kids + [present]).sorted())
+            let stranger = try await kms.app("other")
+            try await kms.ask(.get, "/crypto/v1/keys/\(kids[0])?show_deleted=true", as: stranger.authorization).expect(
+                404)
+            let restore = "/crypto/v1/keys/\(kids[0])/scheduled_deletion"
+            try await kms.ask(.delete, restore, as: stranger.authorization).expect(404)
+            try await kms.ask(.delete, restore, as: app.authorization).expect(409, "--as NAME")
+            try await kms.ask(.delete, restore + "?name=a%0Ab", as: app.authorization).expect(400)
+            try await kms.ask(.delete, restore + "?name=old", as: app.authorization).expect(200)
+            #expect(try await kms.listed("name=old", app) == [kids[0]])
+            #expect(try Verification.run(kms.directory, masterKey: .init()) { _ in }.findings == 0)
+        }
+    }
+
+    @Test("versions stay linked, in whichever order they are deleted and restored")
+    func versions() async throws {
+        try await TestKMS.run { kms in
+            let app = try await kms.app("web")
+            var kids = [try await kms.signingKey("k", app)]
+            for _ in 0..<4 {
+                kids.append(try #require(await kms.post("keys/rekey", #"{"name":"k"}"#, app).json(Sobject.self).kid))
+            }
+            let orders = [[1, 2, 3], [3, 2, 1], [2, 1, 3], [2, 3, 1], [0, 1, 2, 3, 4], [4, 2, 0, 3, 1]]
+            for (deleted, restored) in orders.flatMap({ first in
+                orders.filter { $0.count == first.count }.map { (first, $0) }
+            }) {
+                for index in deleted {
+                    try await kms.ask(.delete, "/crypto/v1/keys/\(kids[index])", as: app.authorization).expect(204)
+                }
+                #expect(try await kms.stored(kids[0])?.links?.replacement == kids[4])
+                for index in restored {
+                    try await kms.ask(
+                        .delete, "/crypto/v1/keys/\(kids[index])/scheduled_deletion", as: app.authorization
+                    ).expect(200)
+                }
+                for (older, newer) in zip(kids, kids.dropFirst()) {
+                    #expect(try await kms.stored(older)?.links?.replacement == newer, "\(deleted) \(restored)")
+                    #expect(try await kms.stored(newer)?.links?.replaced == older, "\(deleted) \(restored)")
+                }
+            }
         }
     }
 
@@ -99,6 +219,8 @@ struct DeletionTests {
             try await kms.ask(.delete, "/sys/v1/apps/\(app.id)", as: admin).expect(204)
             try await kms.ask(.delete, group, as: admin).expect(409, "1 security object(s), 0 app(s)")
             try await kms.ask(.delete, "/crypto/v1/keys/\(kid)", as: admin).expect(204)
+            try await kms.ask(.delete, group, as: admin).expect(409, "1 deleted object(s)")
+            try await kms.ask(.delete, "/crypto/v1/keys/\(kid)?now=true", as: admin).expect(204)
             try await kms.ask(.delete, group, as: admin).expect(204)
         }
     }
@@ -118,5 +240,11 @@ struct DeletionTests {
             try await kms.ask(.post, "/sys/v1/groups", #"{"name":"g"}"#, as: admin).expect(201)
             try await kms.ask(.delete, path, as: admin).expect(409, "1 group(s)")
         }
+    }
+}
+
+extension TestKMS {
+    fileprivate func listed(_ query: String, _ app: TestApp) async throws -> [String] {
+        try await ask(.get, "/crypto/v1/keys?" + query, as: app.authorization).json([Sobject].self).compactMap(\.kid)
     }
 }

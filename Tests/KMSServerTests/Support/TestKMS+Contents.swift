@@ -38,7 +38,9 @@ extension TestKMS {
     /// The object as it is stored.
     func stored(_ kid: String) async throws -> Sobject? {
         let account = try await account()
-        return try await core.pool.read { db in try KeyStore.find(kid: kid, account: account, in: db)?.object }
+        return try await core.pool.read { db in
+            try KeyStore.find(kid: kid, account: account, orDeleted: true, in: db)?.object
+        }
     }
 
     /// Changes the database without kmsd.

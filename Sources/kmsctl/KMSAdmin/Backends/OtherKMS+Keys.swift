@@ -28,7 +28,8 @@ extension OtherKMS: KeyManager {
         try administer { try $0.check(KeySpecification(request)) }
         guard try administer({ try $0.wholeKey(named: name, deadline: deadline) }) == nil else {
             let isSoftDeleted: Bool = try storesChains && existing(name)?.state == .deleted
-            let erasure: String = " The key is deleted or disabled; to erase it, run `kmsctl key delete --now \(name.shellWord)`."
+            let erasure: String =
+                " The key is deleted or disabled; to erase it, run `kmsctl key delete --now \(name.shellWord)`."
             throw CommandFailure(
                 .refused, "the key \"\(name)\" already exists", cause: .refusal(.nameTaken),
                 remedy: "Choose another name." + (isSoftDeleted ? erasure : ""))
@@ -117,7 +118,9 @@ extension OtherKMS: KeyManager {
     }
 
     package func recovery(ofKey name: String) throws -> KeyRecovery {
-        try administer { try $0.recovery(wholeKey: try wholeKey($0.keyName(ofVersion: name) ?? name), deadline: deadline) }
+        try administer {
+            try $0.recovery(wholeKey: try wholeKey($0.keyName(ofVersion: name) ?? name), deadline: deadline)
+        }
     }
 
     package func deletionNotice(of key: KeyTarget) -> String? {

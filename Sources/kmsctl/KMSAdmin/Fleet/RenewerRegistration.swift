@@ -2,6 +2,7 @@
 import CommandSupport
 import FortanixAPI
 import FoundationEssentials
+import KMSBackend
 import KMSFleet
 import KMSModel
 import KMSSupport

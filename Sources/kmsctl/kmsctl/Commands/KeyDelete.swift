@@ -56,7 +56,9 @@ struct KeyDelete: ParsableCommand {
         switch (try kms.recovery(ofKey: names.first ?? ""), now) {
         case (.scheduledDeletion, false):
             let seconds: Int64 = after?.seconds ?? ScheduledDeletion.defaultDelay
-            try run(.scheduleDeletion(seconds: seconds), in: kms, when: ", and erase it in \(Output.duration(seconds: seconds))")
+            try run(
+                .scheduleDeletion(seconds: seconds), in: kms,
+                when: ", and erase it in \(Output.duration(seconds: seconds))")
         case (.softDeletion, false): try run(.softDelete, in: kms, when: "")
         case (.byProvider, false): try run(.delete, in: kms, when: "")
         case (.byProvider, true):
@@ -106,7 +108,9 @@ struct KeyRestore: ParsableCommand {
 
     @OptionGroup var key: KeyCommand.NamedKey
     @OptionGroup var versions: VersionsOption
-    @Option(name: .customLong("as"), help: ArgumentHelp("Restore the key under another name (kmsd only).", valueName: "name"))
+    @Option(
+        name: .customLong("as"),
+        help: ArgumentHelp("Restore the key under another name (kmsd only).", valueName: "name"))
     var newName: String?
 
     func validate() throws {
@@ -127,13 +131,16 @@ struct KeyRestore: ParsableCommand {
         switch try kms.recovery(ofKey: key.name) {
         case .scheduledDeletion: break
         case .softDeletion:
-            guard newName == nil else { throw CommandFailure(.input, "OpenBao cannot rename a key", remedy: "Omit --as.") }
+            guard newName == nil else {
+                throw CommandFailure(.input, "OpenBao cannot rename a key", remedy: "Omit --as.")
+            }
         case .byProvider:
             throw CommandFailure(
                 .refused, "kmsctl cannot restore a key in this KMS", remedy: "Use the KMS's own tool.")
         case .impossible:
             throw CommandFailure(
-                .refused, "only kmsd and OpenBao keep deleted keys", remedy: "To enable a key, run `kmsctl key enable`.")
+                .refused, "only kmsd and OpenBao keep deleted keys", remedy: "To enable a key, run `kmsctl key enable`."
+            )
         }
         try versions.run(.restore(newName: newName), keys: [key.name], in: kms, key.options)
     }

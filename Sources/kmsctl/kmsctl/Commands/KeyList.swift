@@ -23,7 +23,8 @@ struct KeyList: ParsableCommand {
         if !target.slot.hasFortanixAPI {
             guard !deleted else {
                 throw CommandFailure(
-                    .refused, "only kmsd supports key list --deleted", remedy: "Omit it. OpenBao lists a deleted key as disabled.")
+                    .refused, "only kmsd supports key list --deleted",
+                    remedy: "Omit it. OpenBao lists a deleted key as disabled.")
             }
             let other = try OtherKMS(target, options)
             defer { other.close() }

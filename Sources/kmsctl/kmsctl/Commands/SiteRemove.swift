@@ -80,7 +80,8 @@ struct SiteRemove: ParsableCommand {
         try Output.show(result, changed: true, asJSON: options.json) {
             let undo: [String] = names.map { "  kmsctl key restore \($0.shellWord) --all-versions" }
             let rest: [String] =
-                isRecoverable ? ["kmsd erases them in 7 days. Until then, this undoes it:"] + undo : ["The deletion is final."]
+                isRecoverable
+                ? ["kmsd erases them in 7 days. Until then, this undoes it:"] + undo : ["The deletion is final."]
             return (["Removed the keys and certificates of \(title): \(objects). No certificate was revoked."] + rest)
                 .printableText
         }

@@ -98,7 +98,8 @@ package actor DeletionWatch {
             logger.warning("a deletion is scheduled; kmsctl key restore cancels it", metadata: entry.metadata)
         }
         if unchanged.count > Self.batchSize {
-            logger.warning("\(unchanged.count - Self.batchSize) more deletions are scheduled; see kmsctl key list --deleted")
+            logger.warning(
+                "\(unchanged.count - Self.batchSize) more deletions are scheduled; see kmsctl key list --deleted")
         }
     }
 

@@ -16,7 +16,8 @@ package struct AuditSnapshot: Sendable {
     private static var ignored: [[String]] {
         [
             ["value"], ["pub_key"], ["transient_key"], ["lastupdated_at"], ["lastused_at"],
-            ["scheduled_deletion", "was_enabled"], ["scheduled_deletion", "keeps_object"], ["scheduled_deletion", "previous"],
+            ["scheduled_deletion", "was_enabled"], ["scheduled_deletion", "keeps_object"],
+            ["scheduled_deletion", "previous"],
             ["approval_policy", "quorum", "require_2fa"], ["approval_policy", "quorum", "require_password"],
         ]
     }

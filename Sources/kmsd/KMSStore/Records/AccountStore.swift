@@ -42,12 +42,14 @@ package enum AccountStore {
 
     package static func usage(of id: String, in db: Database) throws -> AccountUsage {
         func count(_ table: String, where condition: String = "1") throws -> Int {
-            try Int.fetchOne(db, sql: "SELECT count(*) FROM \(table) WHERE acct_id = ? AND \(condition)", arguments: [id]) ?? 0
+            try Int.fetchOne(
+                db, sql: "SELECT count(*) FROM \(table) WHERE acct_id = ? AND \(condition)", arguments: [id]) ?? 0
         }
         return AccountUsage(
             numOperations: try UsageStore.operations(account: id, in: db), numApp: try count("app"),
             numGroup: try count("\"group\""),
-            numSobj: try count("sobject INDEXED BY sobject_by_facts", where: DeletionSchedule.isNotDeleted), numPlugin: try count("plugin"), numUser: try count("member"))
+            numSobj: try count("sobject INDEXED BY sobject_by_facts", where: DeletionSchedule.isNotDeleted),
+            numPlugin: try count("plugin"), numUser: try count("member"))
     }
 
     package static func find(id: String, in db: Database) throws -> Account? {

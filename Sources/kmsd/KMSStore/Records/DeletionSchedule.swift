@@ -24,7 +24,8 @@ package enum DeletionSchedule {
         }
 
         package var deletionEvent: AuditEvent {
-            event("The waiting period ended, and \(keepsObject ? "the key material of " : "")\(name.quoted) was deleted")
+            event(
+                "The waiting period ended, and \(keepsObject ? "the key material of " : "")\(name.quoted) was deleted")
         }
 
         package func postponementEvent(because reason: String) -> AuditEvent {

@@ -60,7 +60,9 @@ package enum KeyStore {
         return [kid] + neighbors
     }
 
-    package static func find(kid: String, account: String, orDeleted: Bool = false, in db: Database) throws -> KeyRecord? {
+    package static func find(kid: String, account: String, orDeleted: Bool = false, in db: Database) throws
+        -> KeyRecord?
+    {
         let record = try Row.fetchOne(
             db, sql: "SELECT *, \(UsageStore.lastUseOfObject) AS last_use FROM sobject WHERE kid = ? AND acct_id = ?",
             arguments: [kid, account]

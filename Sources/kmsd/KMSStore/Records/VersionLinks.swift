@@ -57,7 +57,8 @@ package enum VersionLinks {
 
     private static func link(_ name: String, of kid: String, from old: String, to new: String, in db: Database) throws {
         try db.execute(
-            sql: "UPDATE sobject SET attributes = json_set(attributes, ?1, ?2) WHERE kid = ?3 AND json_extract(attributes, ?1) = ?4",
+            sql:
+                "UPDATE sobject SET attributes = json_set(attributes, ?1, ?2) WHERE kid = ?3 AND json_extract(attributes, ?1) = ?4",
             arguments: ["$.links.\(name)", new, kid, old])
     }
 }

@@ -85,7 +85,8 @@ package enum Access: Codable, Sendable {
         switch kind {
         case .app: self = .app(try AppStore.find(id: id, in: db).map { try App($0, in: db) })
         case .member:
-            self = .member(try Self.member(id, in: db).map { Member(isEnabled: $0.isEnabled, role: $0.role, groups: $0.groups) })
+            self = .member(
+                try Self.member(id, in: db).map { Member(isEnabled: $0.isEnabled, role: $0.role, groups: $0.groups) })
         case .plugin:
             self = .plugin(try Self.plugin(id, in: db).map { PluginUse(isEnabled: $0.enabled, groups: $0.groups) })
         case .key:
@@ -161,6 +162,7 @@ extension Access.Login {
         self.init(
             passwordHash: user.passwordHash, isPasswordSetByAdministrator: user.isPasswordSetByAdministrator,
             totpID: user.totpID,
-            sealedTOTP: try Data.fetchOne(db, sql: "SELECT sealed_state FROM totp WHERE user_id = ?", arguments: [user.id]))
+            sealedTOTP: try Data.fetchOne(
+                db, sql: "SELECT sealed_state FROM totp WHERE user_id = ?", arguments: [user.id]))
     }
 }

@@ -18,7 +18,8 @@ package struct Replay {
     ///   - time: when the data was current.
     ///   - applies: false only stores the entries, so that no start applies them either.
     /// - Returns: a line for each subject that changes, or would change.
-    package func run(_ entries: [Revocations.Entry], at time: Timestamp = .now, applies: Bool = true) throws -> [String] {
+    package func run(_ entries: [Revocations.Entry], at time: Timestamp = .now, applies: Bool = true) throws -> [String]
+    {
         let missing = try keys.revocations.missing(of: entries, at: time, in: db)
         guard !missing.isEmpty else { return [] }
         var changes: [String] = []
@@ -55,7 +56,9 @@ package struct Replay {
             (subject, changes) = ("plugin \(plugin.name.quoted)", try restrict(plugin, to: latest))
         case .policy(let latest): return try latest.map { try guardGroup(id, by: $0) } ?? []
         case .account(let requiresTOTP):
-            guard requiresTOTP, var account = try AccountStore.find(id: id, in: db), account.totpRequired != true else { return [] }
+            guard requiresTOTP, var account = try AccountStore.find(id: id, in: db), account.totpRequired != true else {
+                return []
+            }
             account.totpRequired = true
             try AccountStore.update(account, in: db)
             return ["account \(account.name.quoted): requires a second factor"]
@@ -63,10 +66,13 @@ package struct Replay {
             guard opens(sealedKey, as: .tlsKey(name: TLSIdentityStore.Name.server.rawValue)) else {
                 return ["kmsd's TLS key: still the old one; run kmsd rotate-tls-key"]
             }
-            try TLSIdentityStore.set(.server, .init(certificate: Array(certificate), sealedKey: Array(sealedKey)), in: db)
+            try TLSIdentityStore.set(
+                .server, .init(certificate: Array(certificate), sealedKey: Array(sealedKey)), in: db)
             return ["kmsd's TLS key: replaced"]
         case .census(let ids, _):
-            return try Access.deletable(in: db).filter { !ids.contains($0.id) }.flatMap { try apply($0.deleted, to: $0.id) }
+            return try Access.deletable(in: db).filter { !ids.contains($0.id) }.flatMap {
+                try apply($0.deleted, to: $0.id)
+            }
         }
         return changes.isEmpty ? [] : ["\(subject): \(changes.joined(separator: ", "))"]
     }
@@ -96,7 +102,9 @@ package struct Replay {
         var changes: [String] = []
         let restored = old.object.restored
         let state = restored.state
-        if latest.state == .compromised || latest.state == .deactivated, ![latest.state, .compromised, .destroyed].contains(state) {
+        if latest.state == .compromised || latest.state == .deactivated,
+            ![latest.state, .compromised, .destroyed].contains(state)
+        {
             if record.object.state != .destroyed { record.object.state = latest.state }
             record.object.scheduledDeletion?.previous?.state = latest.state
             record.object.compromiseDate = latest.compromise
@@ -131,7 +139,9 @@ package struct Replay {
 
     private func guardGroup(_ id: String, by text: String) throws -> [String] {
         let policy = try StoredJSON.value(ApprovalPolicy.self, text)
-        guard let account = try String.fetchOne(db, sql: "SELECT acct_id FROM \"group\" WHERE group_id = ?", arguments: [id]),
+        guard
+            let account = try String.fetchOne(
+                db, sql: "SELECT acct_id FROM \"group\" WHERE group_id = ?", arguments: [id]),
             var group = try GroupStore.find(id: id, account: account, in: db), group.approvalPolicy != policy
         else { return [] }
         // Such a group would be locked for good.
@@ -184,7 +194,9 @@ package struct Replay {
             if kept != granted ?? all { app.groups[group] = kept }
         }
         if let group = app.defaultGroup, !app.groups.keys.contains(group) { app.defaultGroup = app.groups.keys.min() }
-        if app.groups != old.groups || app.isAdministrative != old.isAdministrative { changes.append("fewer permissions") }
+        if app.groups != old.groups || app.isAdministrative != old.isAdministrative {
+            changes.append("fewer permissions")
+        }
         if latest.addresses != .allowAll, latest.addresses != app.addressPolicy {
             app.addressPolicy = latest.addresses
             changes.append("its later addresses")
@@ -205,7 +217,9 @@ package struct Replay {
         (app.secretHash, app.sealedSecret) = (Secret(latest.secretHash), Array(latest.sealedSecret))
         (app.credential, app.certificateHash) = (latest.credential, latest.certificateHash.map(Array.init))
         app.previous = nil
-        if let hash = latest.previousHash, let until = latest.previousUntil { app.previous = .init(hash: Secret(hash), until: until) }
+        if let hash = latest.previousHash, let until = latest.previousUntil {
+            app.previous = .init(hash: Secret(hash), until: until)
+        }
         return ["its later credential"]
     }
 

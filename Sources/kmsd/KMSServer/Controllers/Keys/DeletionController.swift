@@ -48,7 +48,9 @@ struct DeletionController {
             let now = try Query(request).flag("now")
             _ = try await delete(.deletedPrivateKey, now: now, context, principal) { object in
                 try Policy.check(principal, may: .deletePrivate, object)
-                guard object.objType.isAsymmetric, !(now ? object.restored : object).publicOnly, object.state != .destroyed else {
+                guard object.objType.isAsymmetric, !(now ? object.restored : object).publicOnly,
+                    object.state != .destroyed
+                else {
                     throw KMSError.badRequest("The object has no private key")
                 }
                 object.deletePrivateKey()
@@ -66,7 +68,8 @@ struct DeletionController {
         _ verb: AuditVerb, now: Bool, _ context: KMSContext, _ principal: Principal,
         _ change: @escaping @Sendable (inout Sobject) throws -> Void
     ) async throws -> Sobject {
-        try await run(verb, detail: now ? "permanently" : nil, orDeleted: now && verb == .deleted, context, principal) { record, db in
+        try await run(verb, detail: now ? "permanently" : nil, orDeleted: now && verb == .deleted, context, principal) {
+            record, db in
             try change(&record.object)
             try KeyStore.update(record, in: db)
             guard !now else {
@@ -90,7 +93,8 @@ struct DeletionController {
             let owner = try KeyStore.find(name: record.object.name ?? "", account: principal.acctID, in: db)
             guard owner == nil || owner?.kid == record.kid else {
                 throw KMSError.conflict(
-                    "Another object has this name now; rename or delete that one, or use `kmsctl key restore --as NAME`")
+                    "Another object has this name now; rename or delete that one, or use `kmsctl key restore --as NAME`"
+                )
             }
             let wasDeleted = record.object.isDeleted
             record.object = record.object.restored.settled
@@ -117,7 +121,10 @@ struct DeletionController {
             let others = try body(&record, db)
             let changes = verb == .deleted ? "" : try AuditSnapshot(record.object).changes(since: snapshot)
             let message = verb.message(by: principal, record.object.quotedLabel, detail: detail) + changes
-            return ((record.object, others), AuditEvent(.administrative, message, by: principal, context).about(record.object))
+            return (
+                (record.object, others),
+                AuditEvent(.administrative, message, by: principal, context).about(record.object)
+            )
         }
         for id in [kid] + others { core.keys.forget(id) }
         return object

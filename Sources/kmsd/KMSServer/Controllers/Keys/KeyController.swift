@@ -85,7 +85,9 @@ struct KeyController {
         let record = try await core.pool.read { db in
             try KeyStore.find(kid: kid, account: principal.acctID, orDeleted: true, in: db)
         }
-        guard let object = record?.object, object.isDeleted else { return try await info(SobjectDescriptor(kid: kid), principal) }
+        guard let object = record?.object, object.isDeleted else {
+            return try await info(SobjectDescriptor(kid: kid), principal)
+        }
         try Policy.check(principal, may: .read, object)
         return try .json(object)
     }
