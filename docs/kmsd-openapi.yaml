@@ -1193,10 +1193,11 @@ paths:
         - { name: creator, in: query, schema: { $ref: '#/components/schemas/Id' } }
         - { name: fold, in: query, schema: { type: boolean }, description: 'kmsd only. Lists each key once, as its newest version, if any of its versions or certificates matches. A filter with lastused_at tests only the version that was used last. Sort by name (default) or lastused_at, and paginate with `offset`' }
         - { name: show_destroyed, in: query, schema: { type: boolean } }
+        - { $ref: '#/components/parameters/ShowDeleted' }
         - { name: with_metadata, in: query, schema: { type: boolean } }
         - name: filter
           in: query
-          description: Conditions on attributes, with $and, $or, $not, $eq, $ne, $lt, $lte, $gt, $gte, $in, $nin, $exists, $all, $any. {"$text":{"$search":"shop"}} is a case-insensitive substring search. The `ends` attribute is the object's deactivation_date or the certificate's expiry; for a site's outdated chain, that of the served certificate. `lastused_at` is 0 for an unused object, and `pending_deletion` is true or false.
+          description: Conditions on attributes, with $and, $or, $not, $eq, $ne, $lt, $lte, $gt, $gte, $in, $nin, $exists, $all, $any. {"$text":{"$search":"shop"}} is a case-insensitive substring search. The `ends` attribute is the object's deactivation_date or the certificate's expiry; for a site's outdated chain, that of the served certificate. `lastused_at` is 0 for an unused object, and `pending_deletion` is true or false, and implies `show_deleted`.
           schema: { type: string, maxLength: 8192, example: '{"$and":[{"obj_type":{"$eq":"AES"}},{"key_size":{"$gte":256}}]}' }
         - { name: sort, in: query, schema: { type: string, enum: [kid, 'kid:asc', 'kid:desc', name, 'name:asc', 'name:desc', ends, 'ends:asc', 'ends:desc', lastused_at, 'lastused_at:asc', 'lastused_at:desc'] } }
         - { name: start, in: query, schema: { type: string }, description: "The previous page's last kid or name, matching the sort order" }
@@ -1250,10 +1251,12 @@ paths:
     get:
       tags: [keys]
       summary: Get a security object
+      parameters: [ { $ref: '#/components/parameters/ShowDeleted' } ]
       responses:
         '200':
           description: The object, without its secret value
           content: { application/json: { schema: { $ref: '#/components/schemas/Object' } } }
+        '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '403': { $ref: '#/components/responses/Forbidden' }
         '404': { $ref: '#/components/responses/Missing' }
@@ -1278,8 +1281,11 @@ paths:
     delete:
       tags: [keys]
       summary: Delete a security object and its key material
+      description: The name is free immediately. For seven days, DELETE …/scheduled_deletion restores the object.
+      parameters: [ { $ref: '#/components/parameters/Now' } ]
       responses:
         '204': { description: Deleted }
+        '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '403': { $ref: '#/components/responses/Forbidden' }
         '404': { $ref: '#/components/responses/Missing' }
@@ -1419,7 +1425,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
     post:
       tags: [keys]
-      summary: Disable an object, and delete it after a waiting period (kmsd only)
+      summary: Delete an object, and choose how long it can be restored (kmsd only)
       requestBody:
         content: { application/json: { schema: { $ref: '#/components/schemas/DeletionSchedule' } } }
       responses:
@@ -1435,12 +1441,15 @@ paths:
         '429': { $ref: '#/components/responses/Throttled' }
     delete:
       tags: [keys]
-      summary: Cancel a scheduled deletion (kmsd only)
+      summary: Restore a deleted object or its key material (kmsd only)
       description: This needs the permission to delete the object.
+      parameters:
+        - { name: name, in: query, schema: { type: string }, description: 'A new name, if the old one is taken' }
       responses:
         '200':
           description: The object
           content: { application/json: { schema: { $ref: '#/components/schemas/Object' } } }
+        '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '403': { $ref: '#/components/responses/Forbidden' }
         '404': { $ref: '#/components/responses/Missing' }
@@ -1499,6 +1508,8 @@ paths:
     post:
       tags: [keys]
       summary: Destroy the key material, keeping the object
+      description: For seven days, DELETE …/scheduled_deletion undoes this.
+      parameters: [ { $ref: '#/components/parameters/Now' } ]
       responses:
         '204': { description: Destroyed }
         '400': { $ref: '#/components/responses/Invalid' }
@@ -1510,9 +1521,11 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Kid' } ]
     delete:
       tags: [keys]
-      summary: Erase the private key, keeping the public key
+      summary: Delete the private key, keeping the public key
+      description: For seven days, DELETE …/scheduled_deletion undoes this.
+      parameters: [ { $ref: '#/components/parameters/Now' } ]
       responses:
-        '204': { description: Erased }
+        '204': { description: Deleted }
         '400': { $ref: '#/components/responses/Invalid' }
         '401': { $ref: '#/components/responses/Unauthenticated' }
         '403': { $ref: '#/components/responses/Forbidden' }
@@ -2304,6 +2317,8 @@ components:
 
   parameters:
     Kid: { name: kid, in: path, required: true, schema: { $ref: '#/components/schemas/Id' }, description: Security object ID }
+    Now: { name: now, in: query, schema: { type: boolean }, description: 'kmsd only. Erases immediately and for ever, also what is already deleted' }
+    ShowDeleted: { name: show_deleted, in: query, schema: { type: boolean }, description: Includes deleted objects that can still be restored }
     Id: { name: id, in: path, required: true, schema: { $ref: '#/components/schemas/Id' } }
     Limit: { name: limit, in: query, schema: { $ref: '#/components/schemas/Count' }, description: 'Maximum number of items: up to 1000 for keys and approval requests, otherwise 1001' }
     Offset: { name: offset, in: query, schema: { $ref: '#/components/schemas/Count' }, description: Items to skip }
@@ -3227,6 +3242,8 @@ components:
             date: { $ref: '#/components/schemas/Time' }
             was_enabled: { type: boolean, description: Cancelling the deletion enables the object }
             delay_seconds: { type: integer, description: The requested waiting period }
+            keeps_object: { type: boolean, description: Only the key material is deleted }
+            previous: { type: object, description: The attributes before the key material was deleted }
         folded: { type: object, description: 'With `fold`: `versions` and `certificates` (IDs, newest first), `lastused_at` of any version, and the current `certificate` (kid, name, ends, and the ID of its `key`)' }
         destruction_date: { $ref: '#/components/schemas/Time' }
         custom_metadata: { $ref: '#/components/schemas/CustomMetadata' }

@@ -287,6 +287,7 @@ package final class MemoryKMS: KeyManager {
         throw Unsupported()
     }
     package func add(_: KeyOperations, to: Sobject) throws -> Sobject { throw Unsupported() }
+    package func recovery(ofKey name: String) -> KeyRecovery { .impossible }
     package func deletionNotice(of key: KeyTarget) throws -> String? { throw Unsupported() }
     package func servedObject(_ name: String) throws -> Sobject { throw Unsupported() }
     package func certificateObjects(_ name: String) throws -> [Sobject] { throw Unsupported() }

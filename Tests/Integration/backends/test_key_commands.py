@@ -79,13 +79,32 @@ def follow(kmsctl, output: str) -> str:
 
 
 @kmsd
-@pytest.mark.kmsd_only("DSM does not schedule deletions")
-def test_the_advice_for_a_stopped_key(kmsctl, name):
+def test_the_advice_for_a_revoked_key(kmsctl, name):
     kmsctl.generate(name)
-    for verb, *options in (["delete", "--after=1d"], ["revoke"]):
-        kmsctl("key", verb, name, "--yes", *options)
-        follow(kmsctl, kmsctl("cert", "request", name, "--domain", HOST, code=1))
-        request(kmsctl, name)
+    kmsctl("key", "revoke", name, "--yes")
+    follow(kmsctl, kmsctl("cert", "request", name, "--domain", HOST, code=1))
+    request(kmsctl, name)
+
+
+def test_a_deletion_can_be_undone_or_says_that_it_is_final(kmsctl, name):
+    kmsctl.generate(name)
+    public_key = request(kmsctl, name).public_key()
+    if kmsctl.kind in ("aws", "azure", "google"):
+        assert "Omit --now" in kmsctl("key", "delete", name, "--yes", "--now", code=1)
+        assert "final" not in kmsctl("key", "delete", name, "--yes")
+        return
+    output = kmsctl("key", "delete", name, "--yes")
+    assert run(*kmsctl.command("cert", "request", name, "--domain", HOST), env=kmsctl.env, check=False).returncode
+    if "is final" in output:
+        # Only kmsd can list deleted keys.
+        assert kmsctl.kind != "openbao" and "only kmsd" in kmsctl("key", "list", "--deleted", code=1)
+    else:
+        kmsctl(*shlex.split(re.search(r"`kmsctl (key restore .*?)`", output)[1]))
+        assert request(kmsctl, name).public_key() == public_key
+        kmsctl("key", "delete", name, "--yes")
+        kmsctl("key", "delete", name, "--yes", "--now")
+        kmsctl("key", "restore", name, code=5)
+    kmsctl.generate(name)
 
 
 def test_the_advice_runs_with_this_backend(kmsctl, name):

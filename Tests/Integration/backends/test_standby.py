@@ -57,7 +57,7 @@ def test_each_command_sees_its_own_and_the_earlier_writes(kmsctl, cluster):
         kmsctl("key", "generate", name, "--type", "ec")
         kmsctl("key", "rotate", name)
         assert f"{name}/2" in kmsctl("key", "show", name)
-        kmsctl("key", "delete", name, "--yes")
+        kmsctl("key", "delete", name, "--yes", "--now")
         assert cluster.follower().send("GET", f"transit/keys/{name}")[0] == 404
 
 
@@ -72,7 +72,7 @@ def test_an_administrator_sees_a_write_through_another_node(binaries, cluster, t
     leader.ask("POST", f"sys/mounts/{admin.group}", {"type": "transit"})
     for number in range(5):
         leader.ask("POST", f"{admin.group}/keys/key{number}", {"type": "ecdsa-p256"})
-        admin("key", "delete", f"key{number}", "--yes")
+        admin("key", "delete", f"key{number}", "--yes", "--now")
 
 
 def test_a_server_that_sends_no_index(binaries, cluster, tmp_path, request):
@@ -88,4 +88,4 @@ def test_a_server_that_sends_no_index(binaries, cluster, tmp_path, request):
     admin("server", "add", "web1", "--group", admin.group, **variables)
     for number in range(5):
         admin("key", "generate", f"key{number}", "--type", "ec", **variables)
-        admin("key", "delete", f"key{number}", "--yes", "--force", **variables)
+        admin("key", "delete", f"key{number}", "--yes", "--now", "--force", **variables)

@@ -45,10 +45,10 @@ def people(admin, kms, name, tmp_path):
 
 def test_a_key_is_deleted_by_three_people(admin, people, name):
     asker, first, second = people.values()
-    outcome = asker("key", "delete", f"{name}-key", "--yes")
+    outcome = asker("key", "delete", f"{name}-key", "--yes", "--now")
     assert outcome.code == 1 and "requires approval" in outcome.err
     # The remedy is the command to give.
-    command = outcome.err.partition("kmsctl approval request ")[2].strip().rstrip(".").split()
+    command = shlex.split(outcome.err.partition("kmsctl approval request ")[2].strip().rstrip("."))
     assert command[0] == "DELETE"
     made = asker.done("approval", "request", *command, "--description", "worn out").out
     request = made.split()[2]

@@ -68,6 +68,7 @@ key show a --public-key
 key reference a --output {folder}/reference
 key delete a --after 7d --yes
 key restore a --all-versions
+key list --deleted
 key delete a --yes --all-versions --force
 plugin install x509-ca --name second-ca --group web --description d
 plugin list

@@ -32,7 +32,7 @@ def test_delete_group(admin, kms, name):
     admin.done("key", "generate", name, "--type", "ec", "--group", name)
     refused = admin("group", "delete", name, "--yes")
     assert refused.code == 1 and "in use by 1 security object(s)" in refused.err
-    admin.done("key", "delete", name, "--yes")
+    admin.done("key", "delete", name, "--yes", "--now")
     deleted = admin.done("group", "delete", name, "--yes", "--json").json
     assert deleted == {"group_id": group, "name": name, "deleted": True, "changed": True}
     assert admin("group", "delete", name, "--yes").code == 5
@@ -49,7 +49,7 @@ def test_keys_of_a_group(admin, kms, name):
         assert re.search(rf"(?m)^Group +{name} \({key['group_id']}\)$", admin.done("key", "show", name).out)
         assert admin("key", "list", "--group", "no-such-group").code == 5
     finally:
-        admin("key", "delete", name, "--yes")
+        admin("key", "delete", name, "--yes", "--now")
         admin.done("group", "delete", name, "--yes")
 
 
@@ -125,7 +125,7 @@ def test_generate(admin, kms, name, arguments, size, curve):
     assert name in admin.done("key", "list").out
     assert key in admin.done("key", "list", "--json").json
     deleted = {"kid": key["kid"], "name": name, "deleted": True, "changed": True}
-    assert admin.done("key", "delete", name, "--yes", "--json").json == deleted
+    assert admin.done("key", "delete", name, "--yes", "--json").json.items() >= deleted.items()
     assert admin("key", "show", key["kid"]).code == 5
 
 

@@ -45,7 +45,7 @@ def test_taken_names(admin, kms, name):
 def test_deleted_things_are_named(admin, kms, name):
     made = admin.done("key", "generate", name, "--type", "ec", "--group", kms.group, "--json").json
     deleted = admin.done("key", "delete", name, "--yes", "--json").json
-    assert deleted == {"kid": made["kid"], "name": name, "deleted": True, "changed": True}
+    assert deleted.items() >= {"kid": made["kid"], "name": name, "deleted": True, "changed": True}.items()
     app = admin.done("app", "create", name, "--group", kms.group, "--json").json["app_id"]
     assert admin.done("app", "delete", name, "--yes").out == f"Deleted app {name} ({app}).\n"
 

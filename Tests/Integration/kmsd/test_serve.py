@@ -34,7 +34,7 @@ def stopped(new_module_kms):
 def make_overdue(kms):
     with authentic_change(kms.data) as db:
         change = f"json_set(attributes, '$.scheduled_deletion.date', '{LONG_AGO}')"
-        db.execute(f"UPDATE sobject SET attributes = {change} WHERE name = 'overdue'")
+        db.execute(f"UPDATE sobject SET attributes = {change} WHERE name GLOB 'overdue*'")
 
 
 @pytest.fixture
@@ -52,7 +52,8 @@ def serve(stopped):
 def test_a_start_keeps_an_overdue_key_and_refuses_shared_data(serve):
     kms = serve()
     with closing(kms.connect(kms.app)) as app, closing(kms.connect()) as stranger:
-        assert app.expect(200, "GET", f"{KEYS}/{kms.overdue}").json()["scheduled_deletion"]["date"] > "2021"
+        overdue = app.expect(200, "GET", f"{KEYS}/{kms.overdue}?show_deleted=true").json()
+        assert overdue["scheduled_deletion"]["date"] > "2021"
         stranger.expect(401, "GET", "/metrics")
         stranger.expect(200, "GET", "/console/")
     # The port is taken too, so a kmsd that misses these checks still exits.
@@ -74,7 +75,7 @@ def test_a_standby_signs_and_changes_nothing(serve):
     # A primary looks for due deletions every second.
     time.sleep(2.5)
     with closing(sqlite3.connect(kms.data / "kmsd.sqlite")) as db:
-        assert LONG_AGO in db.execute("SELECT attributes FROM sobject WHERE name = 'overdue'").fetchone()[0]
+        assert LONG_AGO in db.execute("SELECT attributes FROM sobject WHERE name GLOB 'overdue*'").fetchone()[0]
 
 
 def test_settings_reach_the_server(serve):

@@ -56,7 +56,7 @@ struct SigningPathTests {
         (.patch, "/crypto/v1/keys/KID", #"{"group_id":"OTHER"}"#, 404, "sobject does not exist"),
         (.post, "/crypto/v1/keys/KID/revoke", #"{"code":"KeyCompromise"}"#, 403, "Compromised"),
         (.post, "/crypto/v1/keys/KID/destroy", nil, 403, "Destroyed"),
-        (.post, "/crypto/v1/keys/KID/scheduled_deletion", nil, 403, "it is disabled"),
+        (.post, "/crypto/v1/keys/KID/scheduled_deletion", nil, 404, "sobject does not exist"),
         (.delete, "/crypto/v1/keys/KID/private", nil, 403, "not allowed with this key"),
         (.delete, "/crypto/v1/keys/KID", nil, 404, "sobject does not exist"),
         (.patch, "/sys/v1/apps/APP", #"{"mod_groups":{"GROUP":["VERIFY"]}}"#, 403, "lacks the permission SIGN"),

@@ -6,6 +6,8 @@ package enum PKCS11Metadata {
     package static var label: String { "pkcs11-label" }
     /// The label of a pair's public key, where it differs from the private one's.
     package static var publicLabel: String { "pkcs11-public-label" }
+    /// Marks a pair whose public key a program has destroyed.
+    package static var hiddenPublicKey: String { "pkcs11-public-hidden" }
 }
 
 extension Sobject {

@@ -124,6 +124,7 @@ struct KeyRestore: ParsableCommand {
         }
         let client = try AdminClient.connect(key.options)
         defer { client.close() }
+        try client.requireKmsd(for: "key restore", remedy: "To enable a key, run `kmsctl key enable`.")
         try restore(in: client)
     }
 
@@ -139,8 +140,7 @@ struct KeyRestore: ParsableCommand {
                 .refused, "kmsctl cannot restore a key in this KMS", remedy: "Use the KMS's own tool.")
         case .impossible:
             throw CommandFailure(
-                .refused, "only kmsd and OpenBao keep deleted keys", remedy: "To enable a key, run `kmsctl key enable`."
-            )
+                .refused, "Vault keeps no deleted keys", remedy: "Restore a snapshot that has the key.")
         }
         try versions.run(.restore(newName: newName), keys: [key.name], in: kms, key.options)
     }

@@ -29,6 +29,8 @@ extension Sobject {
         var object = self
         object.scheduledDeletion = nil
         object.enabled = deletion.wasEnabled
+        // A program may have destroyed the pair's public key first.
+        object.customMetadata?[PKCS11Metadata.hiddenPublicKey] = nil
         guard let previous = deletion.previous else { return object }
         if state == .destroyed { (object.state, object.destructionDate) = (previous.state, nil) }
         (object.pubKey, object.value) = (previous.pubKey, previous.value)

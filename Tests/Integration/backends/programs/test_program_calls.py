@@ -1,10 +1,11 @@
 """The calls with which programs log in, create and delete keys, and probe a token."""
 
 import json
+import uuid
 from contextlib import ExitStack
 
 import pytest
-from managed import kind
+from managed import Manager, kind
 
 import cryptoki as ck
 from module_host import PRIVATE, PUBLIC, ModuleHost
@@ -42,6 +43,19 @@ def test_deleting_a_pair(start, configure, order):
     with pytest.raises(ck.Refused, match="HANDLE_INVALID"):
         host.destroy(key=pair[0])
     assert start(configure()).find(label=f"pair{order}") == []
+
+
+@pytest.mark.kmsd_only("DSM keeps no deleted keys")
+@pytest.mark.parametrize("backend", ["fortanix"], indirect=True)
+@pytest.mark.parametrize("destroyed", [(0, 1), (1, 0), (1,)], ids=["public first", "private first", "only private"])
+def test_a_destroyed_pair_can_be_restored(binaries, backend, start, configure, tmp_path, destroyed):
+    label = f"pair-{uuid.uuid4().hex[:8]}"
+    pair = (host := start(configure())).generate_pair(label=label, id="de1e")
+    for half in destroyed:
+        host.destroy(key=pair[half])
+    assert start(configure()).find(label=label, kind=PRIVATE) == []
+    Manager(binaries, backend, tmp_path / "kmsctl")("key", "restore", label)
+    assert sorted(start(configure()).find(label=label, id="de1e")) == sorted(pair)
 
 
 def test_attributes_outlive_the_process(start, token, tmp_path):

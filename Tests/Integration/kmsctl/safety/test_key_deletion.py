@@ -24,7 +24,7 @@ def test_a_served_key_needs_force_unless_an_hour_is_left_to_undo_it(admin, refus
     for options in ((), ("--after", "59m")):
         refused(f"still use {served}: {group.own('web1')}", "key", "delete", served, "--yes", *options)
     admin.done("key", "delete", served, "--yes", "--after", "1h")
-    assert [item["enabled"] for item in group.objects() if item["name"] == served] == [False]
+    admin.done("key", "restore", served)
     admin.done("key", "delete", served, "--yes", "--force")
     assert served not in [item["name"] for item in group.objects()]
 
@@ -34,7 +34,8 @@ def test_a_served_site_needs_force_and_can_be_restored_for_a_week(admin, refused
     refused("is only one name of the site", "site", "remove", f"shop.{group.host(served)}", "--yes", "--force")
     start = int(time.time())
     admin.done("site", "remove", served, "--yes", "--force")
-    dates = [datetime.fromisoformat(item["scheduled_deletion"]["date"]) for item in group.objects()]
+    deleted = admin.done("key", "list", "--deleted", "--group", group.name, "--json").json
+    dates = [datetime.fromisoformat(item["deletion_date"]) for item in deleted]
     assert len(dates) == 2 and min(dates).timestamp() >= start + 7 * 86_400
 
 

@@ -48,7 +48,7 @@ def test_from_the_request_to_the_deed(browser, visitor, kms, board):
     asker.sign_in(board.other.email)
     asker.go(f"keys/{board.key['kid']}", name)
     asker.act(name, "Delete…")
-    asker.click("Schedule deletion")
+    asker.click("Delete")
     asker.page.get_by_role("button", name="Request approval").click()
     asker.page.get_by_label("Reason").fill(REASON)
     asker.page.get_by_role("button", name="Submit", exact=True).click()
@@ -74,7 +74,7 @@ def test_from_the_request_to_the_deed(browser, visitor, kms, board):
     asker.page.keyboard.press("Escape")
     expect(asker.page.get_by_role("button", name="Run now")).to_have_count(0)
     expect(asker.page.get_by_role("article").first).to_contain_text("Done")
-    assert "scheduled_deletion" in kms.ask("GET", f"/crypto/v1/keys/{board.key['kid']}")
+    assert "scheduled_deletion" in kms.ask("GET", f"/crypto/v1/keys/{board.key['kid']}?show_deleted=true")
     asker.expect_refusals(403)
     asker.close()
 

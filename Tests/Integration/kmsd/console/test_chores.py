@@ -101,10 +101,11 @@ def test_disable_delete_and_restore(visitor, kms):
         visitor.act("busy", "Delete")
         expect(page.get_by_role("dialog")).to_contain_text(f"by {kms.app}")
         visitor.inspect("delete")
-    visitor.click("Schedule deletion")
-    expect(page.get_by_role("cell", name="Pending deletion in 7 days")).to_be_visible()
-    due = datetime.fromisoformat(kms.json("key", "show", "busy")["deletion_date"]).timestamp()
-    assert due == pytest.approx(time.time() + 7 * 86_400, abs=120) and sign(kms, "busy") == {403}
+    visitor.click("Delete")
+    expect(page.get_by_text("“busy” was deleted. You can restore it until")).to_be_visible()
+    (deleted,) = [key for key in kms.json("key", "list", "--deleted") if key["name"] == "busy"]
+    due = datetime.fromisoformat(deleted["deletion_date"]).timestamp()
+    assert due == pytest.approx(time.time() + 7 * 86_400, abs=120) and sign(kms, "busy") == {404}
     with three_clicks(visitor):
         visitor.inspect("overview")
         page.get_by_role("link", name="Review deletions").click()
@@ -114,14 +115,14 @@ def test_disable_delete_and_restore(visitor, kms):
 
     visitor.go(f"keys/{kid}", "busy")
     visitor.act("busy", "Delete…")
-    visitor.click("Schedule deletion")
-    expect(page.get_by_text("will be deleted permanently on")).to_be_visible()
+    visitor.click("Delete")
+    expect(page.get_by_text("will be erased permanently on")).to_be_visible()
     visitor.inspect("pending-deletion")
     visitor.act("busy", "Delete now…")
     page.get_by_label("Type the name to confirm").fill("busy")
     visitor.click("Delete")
     expect(page.locator("main h1")).to_have_text("Security Objects")
-    assert sign(kms, "busy") == {404}
+    assert kms.send("GET", f"/crypto/v1/keys/{kid}?show_deleted=true")[0] == 404
 
 
 def test_who_signed(browser, kms):

@@ -36,9 +36,9 @@ def test_login_and_deletion(new_kms, small_disk, tmp_path):  # noqa: F811
         proof = {"code": device.next()}
         assert [user.ask("POST", AUTH, proof).status for _ in range(2)] in ([200, 401], [200, 507])
         wait_until(lambda: "cannot carry out scheduled deletions" in kms.log.read_text(), "the warning")
-        app.expect(200, "GET", path)
+        app.expect(200, "GET", f"{path}?show_deleted=true")
         small_disk.free()
         wait_until(lambda: "postponed a deletion" in kms.log.read_text(), "the grace period")
-        date = app.expect(200, "GET", path).json()["scheduled_deletion"]["date"]
+        date = app.expect(200, "GET", f"{path}?show_deleted=true").json()["scheduled_deletion"]["date"]
         assert datetime.fromisoformat(date) > datetime.now(UTC) + timedelta(days=1)
         user.expect(401, "POST", AUTH, proof)

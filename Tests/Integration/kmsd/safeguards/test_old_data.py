@@ -46,7 +46,8 @@ def schedule(kms, name: str, delay: int, **fields) -> str:
 
 
 def date(kms, name: str = "site") -> float:
-    return datetime.fromisoformat(ask(kms, "POST", "/info", {"name": name})["scheduled_deletion"]["date"]).timestamp()
+    (key,) = ask(kms, "GET", f"?show_deleted=true&name={name}")
+    return datetime.fromisoformat(key["scheduled_deletion"]["date"]).timestamp()
 
 
 def lines(kms, text: str) -> list[str]:

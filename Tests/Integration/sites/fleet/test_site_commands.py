@@ -278,7 +278,6 @@ def test_remove_protects_servers_and_can_be_undone(host):
     web1.report({KEY: certificate})
     assert "still use www.example.com: web1" in host("site", "remove", WWW, "--yes", code=1)
     output = host("site", "remove", WWW, "--yes", "--force")
-    assert "site remove" in host.site("add", WWW, code=1)
     for start in (f"kmsctl key restore {KEY} ", f"kmsctl key restore {KEY}-cert"):
         host(*advised(output, start))
     assert not host.site_json("add", WWW)["changed"] and host.stored(KEY) == certificate
