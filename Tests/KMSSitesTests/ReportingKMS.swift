@@ -96,6 +96,7 @@ final class ReportingKMS: KeyManager {
         throw Unsupported()
     }
     func add(_: KeyOperations, to: Sobject) throws -> Sobject { throw Unsupported() }
+    func recovery(ofKey name: String) -> KeyRecovery { .impossible }
     func deletionNotice(of: KeyTarget) throws -> String? { throw Unsupported() }
     func servedObject(_: String) throws -> Sobject { throw Unsupported() }
     func certificateObjects(_: String) throws -> [Sobject] { throw Unsupported() }

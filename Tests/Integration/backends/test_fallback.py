@@ -153,7 +153,7 @@ def test_another_key_with_the_same_name_is_never_used(two):
     assert "makes the same signatures" in two.doctor()
     two.front.become("killed")
     assert two.works()
-    two.admins[1]("key", "delete", two.key, "--yes")
+    two.admins[1]("key", "delete", two.key, "--yes", *(["--now"] if two.admins[1].kind == "openbao" else []))
     two.admins[1].generate(two.key)
     assert not two.works() and two.lines("does not match this key") == 1
     before = two.second.signatures()

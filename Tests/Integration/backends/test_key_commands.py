@@ -52,6 +52,9 @@ def test_generate_request_and_delete(kmsctl, backend, name):
         kmsctl("key", "delete", name, "mistyped", "--yes", code=5)
         assert request(kmsctl, name).public_key() == kmsctl.public_key(name)
         kmsctl("key", "delete", name, "--yes")
+        if kmsctl.kind == "openbao":
+            advice = re.search(r"`kmsctl (.*?)`", kmsctl("key", "generate", name, "--type", "ec", code=1))[1]
+            kmsctl(*advice.split(), "--yes")
         kmsctl("key", "show", name, code=5)
         if kmsctl.kind in VERSIONED:
             assert "Choose another name" in kmsctl("key", "generate", name, "--type", "ec", code=1)

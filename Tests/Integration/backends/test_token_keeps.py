@@ -163,7 +163,7 @@ def test_transits_own_protection_stays(binaries, backend, tmp_path):
             host.destroy(key=host.find(label="administrators", kind=PRIVATE)[0])
         assert backend.server.ask("GET", "transit/keys/administrators")["data"]["deletion_allowed"] is False
         host.destroy(key=create(host, "ec", "programs", {}))
-    kmsctl("key", "delete", "administrators", "--yes")
+    kmsctl("key", "delete", "administrators", "--yes", "--now")
     for name in ("administrators", "programs"):
         assert backend.server.send("GET", f"transit/keys/{name}")[0] == 404
 

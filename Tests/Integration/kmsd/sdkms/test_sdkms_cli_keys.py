@@ -205,7 +205,7 @@ def test_states(cli, create, rest, server, tmp_path):
         assert server.attribute(kid, "state") == state
         assert f"in state {state}" in cli.refused(*sign)
         cli("delete-key", "--kid", kid)
-        assert server.sql("SELECT count(*) FROM sobject WHERE kid = ?", kid) == (0,)
+        assert server.attribute(kid, "scheduled_deletion.delay_seconds") == 7 * 86_400
         assert "status:   404" in cli.refused("show-sobject", "--kid", kid)
 
 

@@ -201,6 +201,6 @@ def test_a_new_key_with_the_id_of_a_deleted_one(connect, name, key_type, mechani
         public, private = host.pair(name)
         signatures.append(host.sign(private, MESSAGE, kind=mechanism))
         host.verify(public, signatures[-1], MESSAGE, kind=mechanism)
-        slot("key", "delete", name, "--yes")
+        slot("key", "delete", name, "--yes", "--now")
     with refused("SIGNATURE_INVALID"):
         host.verify(public, signatures[0], MESSAGE, kind=mechanism)

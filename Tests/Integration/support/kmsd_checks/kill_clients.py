@@ -119,10 +119,10 @@ class KeyClient(Client):
 
     def destroy(self, thing: Thing):
         after = thing.state | {"state": "Destroyed", "pub_key": None}
-        self.perform(Change({thing: after}, {thing: "destroyed"}), 204, "POST", f"{KEYS}/{thing.id}/destroy")
+        self.perform(Change({thing: after}, {thing: "destroyed"}), 204, "POST", f"{KEYS}/{thing.id}/destroy?now=true")
 
     def delete(self, thing: Thing):
-        self.perform(Change({thing: None}, {thing: "deleted"}), 204, "DELETE", f"{KEYS}/{thing.id}")
+        self.perform(Change({thing: None}, {thing: "deleted"}), 204, "DELETE", f"{KEYS}/{thing.id}?now=true")
 
     # Changes of two objects at once
 
