@@ -68,8 +68,8 @@ key show a --public-key
 key reference a --output {folder}/reference
 key delete a --after 7d --yes
 key restore a --all-versions
-key list --deleted
-key delete a --yes --all-versions --force
+key restore a --as b
+key delete a --yes --all-versions --force --now
 plugin install x509-ca --name second-ca --group web --description d
 plugin list
 plugin invoke ca --input {folder}/input
@@ -111,6 +111,8 @@ ELSEWHERE += ("status --alarm", "status --test-alarm")
 ELSEWHERE += ("server add --print",)
 # This needs a terminal, and has its own test.
 ELSEWHERE += ("login --enroll-totp",)
+# DSM has the request but not its filter. test_key_commands.py expects the refusal.
+ELSEWHERE += ("key list --deleted",)
 COMMON = {"--endpoint", "--ca-file", "--api-key-file", "--slot", "--timeout", "--json", "--version", "--help"}
 REFUSAL = "only kmsd supports"
 

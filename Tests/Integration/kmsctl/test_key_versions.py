@@ -53,7 +53,7 @@ def test_each_version_that_signs_is_named(admin, kms, name, versions, stop):
 @pytest.mark.parametrize("stop, undo", [("disable", "enable"), ("delete --after 7d", "restore")])
 def test_undo(admin, kms, name, versions, stop, undo):
     admin.done("key", *stop.split(), name, "--yes")
-    admin.done("key", *stop.split(), name, "--yes", "--all-versions")
+    admin.done("key", *stop.split(), versions[0], "--yes", "--all-versions")
     assert not signing(kms, versions)
     assert remaining(admin.done("key", undo, name, "--json").json).keys() == set(versions[:-1])
     assert signing(kms, versions) == {versions[-1]}

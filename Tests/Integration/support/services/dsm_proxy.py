@@ -25,7 +25,6 @@ CRYPTOGRAPHY = re.compile(r"POST /crypto/v1/(.+/)?(sign|verify|encrypt|decrypt|m
 KMSD_ONLY_COMMANDS = {
     "audit --no-routine",
     "key delete --after",
-    "key list --deleted",
     "key restore",
     "plugin install",
     "user create --password-file",

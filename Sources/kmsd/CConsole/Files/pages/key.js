@@ -53,11 +53,11 @@ async function ownCertificate(object, site) {
 /** @param {SecurityObject} object @param {Site} [site] */
 async function details(object, site) {
   const [group, links, own, [last]] = await Promise.all([ask("GET", `/sys/v1/groups/${object.group_id}`), related(object), ownCertificate(object, site).catch(() => null),
-    callers(object)]);
+    isDeleted(object) ? [] : callers(object)]);
   const note = own && siteExpiryNote(own.object, [site]);
   return facts([
     ["Type", kind(object)],
-    ["Last used", last ? usedBy(last) : when(null, "never")],
+    ["Last used", last ? usedBy(last) : when(isDeleted(object) ? time(object.lastused_at) : null, "never")],
     ["Description", object.description],
     ["Group", name(group.name)],
     ["Key operations", object.key_ops.join(", ") || "none"],
