@@ -68,7 +68,6 @@ key show a --public-key
 key reference a --output {folder}/reference
 key delete a --after 7d --yes
 key restore a --all-versions
-key restore a --as b
 key delete a --yes --all-versions --force --now
 plugin install x509-ca --name second-ca --group web --description d
 plugin list
@@ -113,6 +112,8 @@ ELSEWHERE += ("server add --print",)
 ELSEWHERE += ("login --enroll-totp",)
 # DSM has the request but not its filter. test_key_commands.py expects the refusal.
 ELSEWHERE += ("key list --deleted",)
+# `key restore` is refused before this option matters.
+ELSEWHERE += ("key restore --as",)
 COMMON = {"--endpoint", "--ca-file", "--api-key-file", "--slot", "--timeout", "--json", "--version", "--help"}
 REFUSAL = "only kmsd supports"
 
