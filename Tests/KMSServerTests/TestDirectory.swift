@@ -47,7 +47,8 @@ enum TestDirectory {
             try files.setAttributes([.posixPermissions: 0o600], ofItemAtPath: "\(path)/\(name)")
         }
         let directory = DataDirectory(path)
-        try KeyFolder.link(directory, to: KeyFolder(of: directory).store(Secret(try template.get()["master.key"] ?? Data())))
+        try KeyFolder.link(
+            directory, to: KeyFolder(of: directory).store(Secret(try template.get()["master.key"] ?? Data())))
         return directory
     }
 }

@@ -45,7 +45,9 @@ enum BackupMAC {
         try forEachPart(from: descriptor, named: path, body)
     }
 
-    static func forEachPart(from descriptor: Int32, named path: String, _ body: (UnsafeRawBufferPointer) throws -> Void) throws {
+    static func forEachPart(from descriptor: Int32, named path: String, _ body: (UnsafeRawBufferPointer) throws -> Void)
+        throws
+    {
         var buffer = [UInt8](repeating: 0, count: 1 << 20)
         while case let count = read(descriptor, &buffer, buffer.count), count != 0 {
             guard count > 0 else { throw StartError(cannot: "read \(path)", errno) }

@@ -41,7 +41,10 @@ package struct BackupSchedule: Sendable {
     private mutating func isDue(at now: Timestamp) throws -> Bool {
         guard let file = try? OldBackups.newest(in: directory.backups.path) else { return true }
         if known?.file != file {
-            known = (file, BackupLineage.Origin(of: file)?.time ?? 0, try? KMSDatabase.openForReading(file).read(Content.init))
+            known = (
+                file, BackupLineage.Origin(of: file)?.time ?? 0,
+                try? KMSDatabase.openForReading(file).read(Content.init)
+            )
         }
         guard let known, (now.seconds - 86_400...now.seconds).contains(known.time) else { return true }
         return try KMSDatabase.openForReading(directory.databaseFile).read(Content.init) != known.content
@@ -50,7 +53,8 @@ package struct BackupSchedule: Sendable {
     /// Backs up the data of an earlier release, which that release could not open after its upgrade.
     package func runBeforeUpgrade() throws -> String? {
         // The start itself reports a database that cannot be read.
-        let isCurrent = try? KMSDatabase.openForReading(directory.databaseFile).read(Migrations.all.hasCompletedMigrations)
+        let isCurrent = try? KMSDatabase.openForReading(directory.databaseFile).read(
+            Migrations.all.hasCompletedMigrations)
         return isCurrent == false ? try Backup(of: directory).run().file : nil
     }
 }

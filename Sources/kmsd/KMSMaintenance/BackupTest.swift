@@ -66,7 +66,9 @@ package struct BackupTest {
     }
 
     private func receive(into folder: String) throws -> String {
-        guard isatty(STDIN_FILENO) == 0 else { throw StartError("standard input is a terminal; pipe a backup into it", .usage) }
+        guard isatty(STDIN_FILENO) == 0 else {
+            throw StartError("standard input is a terminal; pipe a backup into it", .usage)
+        }
         let path = folder + "/piped"
         let descriptor = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         defer { close(descriptor) }

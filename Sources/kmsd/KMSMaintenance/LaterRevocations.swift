@@ -16,12 +16,15 @@ struct LaterRevocations {
                 let lines = try file.lines()
                 let intact = lines.compactMap(revocations.entry)
                 entries += intact
-                if intact.count < lines.count { gaps.append("\(file.path) has \(lines.count - intact.count) damaged lines") }
+                if intact.count < lines.count {
+                    gaps.append("\(file.path) has \(lines.count - intact.count) damaged lines")
+                }
             } catch {
                 gaps.append("\(error)")
             }
         }
-        for earlier in [directory] + RestoreTarget.keptDirectories(of: directory) where Path.isTaken(earlier.databaseFile) {
+        for earlier in [directory] + RestoreTarget.keptDirectories(of: directory)
+        where Path.isTaken(earlier.databaseFile) {
             do {
                 let database = try KMSDatabase.openWithoutTrace(earlier.databaseFile)
                 defer { try? database.close() }

@@ -15,10 +15,13 @@ package struct MasterKeyCopy {
         (self.folder, self.directory) = (folder, directory)
         file = DataDirectory(folder).masterKeyFile
         try directory.refuseOwnFolder(folder, for: file)
-        guard FileIdentity(of: file) == nil || FileIdentity(of: file) != FileIdentity(of: directory.masterKeyFile) else {
+        guard FileIdentity(of: file) == nil || FileIdentity(of: file) != FileIdentity(of: directory.masterKeyFile)
+        else {
             throw StartError("\(file) is kmsd's own master key file; specify another folder", .usage)
         }
-        guard AtomicFile(file) != nil else { throw StartError(cannot: "write \(file)", errno, otherwise: .cannotCreate) }
+        guard AtomicFile(file) != nil else {
+            throw StartError(cannot: "write \(file)", errno, otherwise: .cannotCreate)
+        }
     }
 
     /// Copies a key file. An earlier copy gets a dated name.

@@ -45,7 +45,9 @@ package struct MasterKeyRotation {
             throw StartError("the new master key is the same as the old one; nothing was changed", .usage)
         }
         newText = try kind.text(of: newKey, in: context)
-        if newText != nil, case .variable(let name) = store.masterKey.place, Path.isTaken(Path.target(of: directory.masterKeyFile)) {
+        if newText != nil, case .variable(let name) = store.masterKey.place,
+            Path.isTaken(Path.target(of: directory.masterKeyFile))
+        {
             throw StartError(
                 "\(directory.masterKeyFile) exists although the master key is in \(name), so nothing was changed; move "
                     + "that file away", .cannotCreate)

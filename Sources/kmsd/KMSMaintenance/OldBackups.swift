@@ -28,7 +28,8 @@ struct OldBackups {
         defer { close(descriptor) }
         // Some network file systems cannot lock a folder.
         guard flock(descriptor, LOCK_EX) == 0 else { return try body() }
-        for name in (try? GivenFile.names(inFolder: folder)) ?? [] where name.hasPrefix("kmsd-2") && name.contains("Z.unfinished-") {
+        for name in (try? GivenFile.names(inFolder: folder)) ?? []
+        where name.hasPrefix("kmsd-2") && name.contains("Z.unfinished-") {
             unlink("\(folder)/\(name)")
         }
         return try body()
@@ -71,7 +72,9 @@ struct OldBackups {
     private func files() throws(StartError) -> [File] {
         let now = Timestamp.now.seconds
         return try BackupFolder.files(in: space.folder).compactMap(backup).filter { $0.time <= now }.sorted {
-            ($0.time, $0.modified.seconds, $0.modified.nanoseconds) < ($1.time, $1.modified.seconds, $1.modified.nanoseconds)
+            ($0.time, $0.modified.seconds, $0.modified.nanoseconds) < (
+                $1.time, $1.modified.seconds, $1.modified.nanoseconds
+            )
         }
     }
 
@@ -103,7 +106,8 @@ struct OldBackups {
             let origin = BackupLineage.Origin(of: path), lineage.includes(origin)
         else { return nil }
         let bytes = status.st_nlink == 1 ? Int(status.st_blocks) * 512 : 0
-        return File(path: path, time: origin.time, modified: (status.st_mtim.tv_sec, status.st_mtim.tv_nsec), bytes: bytes)
+        return File(
+            path: path, time: origin.time, modified: (status.st_mtim.tv_sec, status.st_mtim.tv_nsec), bytes: bytes)
     }
 
     private func test(_ path: String, _ condition: (Database) throws -> Bool) -> Bool {

@@ -72,7 +72,8 @@ package struct Restoration: Sendable {
         let target = try RestoreTarget(directory, replaces: replaces)
         let manifest = try manifest()
         if tested != nil, masterKey.file == nil, masterKey.variable == nil {
-            throw StartError("specify your copy of the master key with --master-key-file FILE or in KMSD_MASTER_KEY", .noInput)
+            throw StartError(
+                "specify your copy of the master key with --master-key-file FILE or in KMSD_MASTER_KEY", .noInput)
         }
         _ = try RestoreKeys.file(of: masterKey, for: directory)
         let leftovers = target.removeLeftovers()
@@ -195,7 +196,9 @@ package struct Restoration: Sendable {
             let identity = try ServerIdentity(opening: authority, .authority, by: store.keys.engine)
             try temporary.write(Secret(try identity.certificate.pem()), to: temporary.authorityFile, mode: 0o644)
         }
-        var result = Result(time: manifest.time, verification: verification, isAuthenticated: code != nil, masterKey: masterKeys.ofBackup)
+        var result = Result(
+            time: manifest.time, verification: verification, isAuthenticated: code != nil,
+            masterKey: masterKeys.ofBackup)
         if tested == nil {
             result.masterKeyFile = try masterKeys.install(for: directory)
             try freeze()
@@ -209,15 +212,21 @@ package struct Restoration: Sendable {
         try store.pool.close()
         try FileCheck.sync(temporary.databaseFile)
         BackupStatus.create(in: temporary)
-        if let start = Timestamp(utc: manifest.time) { BackupStatus.record((start, Path.resolved(file) ?? file), in: temporary) }
+        if let start = Timestamp(utc: manifest.time) {
+            BackupStatus.record((start, Path.resolved(file) ?? file), in: temporary)
+        }
         if let file = result.masterKeyFile { try KeyFolder.link(temporary, to: file) }
         return result
     }
 
     /// Repeats the later rotations of the master key, and the later revocations.
-    private func catchUp(_ store: DataStore, _ masterKeys: RestoreKeys, from time: Timestamp, _ result: inout Result) throws {
+    private func catchUp(_ store: DataStore, _ masterKeys: RestoreKeys, from time: Timestamp, _ result: inout Result)
+        throws
+    {
         let later = LaterRevocations(of: directory, backup: file, store.keys.revocations)
-        (result.knowsRevocations, result.gaps, result.isResealed) = (!later.entries.isEmpty, later.gaps, masterKeys.isRotated)
+        (result.knowsRevocations, result.gaps, result.isResealed) = (
+            !later.entries.isEmpty, later.gaps, masterKeys.isRotated
+        )
         result.revocations = try store.pool.write { db in
             var keys = store.keys
             if masterKeys.isRotated { keys = try MasterKeyRotation.reseal(keys, under: masterKeys.latest.key, in: db) }

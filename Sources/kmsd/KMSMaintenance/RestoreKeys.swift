@@ -24,7 +24,9 @@ struct RestoreKeys {
     }
 
     /// - Parameter isTest: only the operator's key counts.
-    init(of backup: String, _ db: Database, from source: MasterKeySource, for directory: DataDirectory, isTest: Bool) throws {
+    init(of backup: String, _ db: Database, from source: MasterKeySource, for directory: DataDirectory, isTest: Bool)
+        throws
+    {
         let context = try ProcessContext.get()
         let file = try Self.file(of: source, for: directory)
         let given: FoundMasterKey
@@ -33,7 +35,8 @@ struct RestoreKeys {
         } else if let file, let content = try MasterKeyFile.read(file) {
             given = try content.unlock(file, source, context)
         } else {
-            throw StartError("\(Redaction.path(file ?? "")) does not exist; specify your copy of the master key", .noInput)
+            throw StartError(
+                "\(Redaction.path(file ?? "")) does not exist; specify your copy of the master key", .noInput)
         }
         let folders = [backup, file].compactMap { $0.map(Path.parent) }
         let retired = RetiredKeys(of: directory)
@@ -60,7 +63,9 @@ struct RestoreKeys {
     func install(for directory: DataDirectory) throws -> String? {
         guard case .file(let path, _) = latest.place, let text = try MasterKeyFile.content(path) else { return nil }
         let linked = Path.resolved(directory.masterKeyFile)
-        if let linked, linked == Path.resolved(path), Path.parent(of: linked) != Path.resolved(directory.path) { return linked }
+        if let linked, linked == Path.resolved(path), Path.parent(of: linked) != Path.resolved(directory.path) {
+            return linked
+        }
         return try KeyFolder(of: directory).store(text)
     }
 }

@@ -24,21 +24,25 @@ struct RestoreTarget {
         // Renaming "." always fails. Linux checks first whether both names are on one mount, also for a bind mount.
         let isMountPoint = !isLink && rename(path + "/.", path) != 0 && errno == EXDEV
         let isEmpty = !isLink && (try? GivenFile.names(inFolder: path))?.isEmpty ?? false
-        let hasKMS = [directory.databaseFile, directory.masterKeyFile, directory.authorityFile].contains(where: Path.isTaken)
+        let hasKMS = [directory.databaseFile, directory.masterKeyFile, directory.authorityFile].contains(
+            where: Path.isTaken)
         func refusal(_ what: String, _ remedy: String) -> StartError {
             StartError("\(path) is \(what); nothing was changed. \(remedy)", .cannotCreate)
         }
         if isLink { throw refusal("a symbolic link", "Specify a new directory, or the link's target") }
         if isMountPoint {
             guard !replaces || !hasKMS || DirectoryClaim.Command.unfinished(in: directory) != nil else {
-                throw refusal("a mount point, which cannot be moved aside", "Move its files elsewhere, and restore again")
+                throw refusal(
+                    "a mount point, which cannot be moved aside", "Move its files elsewhere, and restore again")
             }
             state = .mountPoint
         } else if isEmpty || !Path.isTaken(path) {
             state = .free
         } else {
             guard hasKMS else { throw refusal("not an empty directory", "Specify a new directory") }
-            guard replaces else { throw refusal("not an empty directory", "Add --replace, which keeps the present data") }
+            guard replaces else {
+                throw refusal("not an empty directory", "Add --replace, which keeps the present data")
+            }
             state = .occupied
         }
     }
@@ -46,7 +50,9 @@ struct RestoreTarget {
     /// The data that restores have moved aside.
     static func keptDirectories(of directory: DataDirectory) -> [DataDirectory] {
         let parent = Path.parent(of: directory.absolutePath)
-        let paths = ((try? GivenFile.names(inFolder: parent)) ?? []).map { parent == "/" ? "/" + $0 : parent + "/" + $0 }
+        let paths = ((try? GivenFile.names(inFolder: parent)) ?? []).map {
+            parent == "/" ? "/" + $0 : parent + "/" + $0
+        }
         return paths.filter { $0.hasPrefix(directory.absolutePath + "-before") }.map(DataDirectory.init)
     }
 
@@ -64,7 +70,9 @@ struct RestoreTarget {
 
     /// - Parameter body: writes the files into the directory that it gets.
     func fill<Value>(_ body: (DataDirectory) throws -> Value) throws -> Value {
-        guard state != .mountPoint else { return try DirectoryClaim(directory, for: .restore).fill { try body(directory) } }
+        guard state != .mountPoint else {
+            return try DirectoryClaim(directory, for: .restore).fill { try body(directory) }
+        }
         let staging = try makeStaging()
         do {
             let value = try DirectoryClaim(staging, for: .restore).fill { try body(staging) }

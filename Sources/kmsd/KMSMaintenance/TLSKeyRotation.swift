@@ -7,7 +7,9 @@ internal import OpenSSLCrypto
 /// `kmsd rotate-tls-key`: a new key for the built-in server certificate, in a data directory that nobody serves.
 package enum TLSKeyRotation {
     /// - Returns: the SHA-256 hash of the new public key, in base64.
-    package static func run(in directory: DataDirectory, masterKey: MasterKeySource, tell: (String) -> Void = { _ in }) throws -> String {
+    package static func run(in directory: DataDirectory, masterKey: MasterKeySource, tell: (String) -> Void = { _ in })
+        throws -> String
+    {
         try directory.checkModes()
         try directory.lock()
         let store = try DataStore.open(directory, masterKey: masterKey, tell: tell)

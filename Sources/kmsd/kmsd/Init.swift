@@ -39,7 +39,10 @@ struct Init: ParsableCommand {
             """)
     var masterKey = MasterKeyKind.file
 
-    @Option(help: "Create the master key file at this path instead of in /var/lib/kmsd-key, or DIR-key for another directory.")
+    @Option(
+        help:
+            "Create the master key file at this path instead of in /var/lib/kmsd-key, or DIR-key for another directory."
+    )
     var masterKeyFile: String?
 
     @Option(
@@ -72,7 +75,8 @@ struct Init: ParsableCommand {
         let result = try initialization.run()
         Output.line("data directory: \(initialization.directory.path)")
         Output.line("master key:     \(masterKeyPlace(result.masterKeyFile ?? ""))")
-        Output.line("backups:        \(initialization.directory.backups.path) (kmsd writes them; copy them to another machine)")
+        Output.line(
+            "backups:        \(initialization.directory.backups.path) (kmsd writes them; copy them to another machine)")
         Output.line("CA certificate: \(initialization.directory.authorityFile) (clients trust this one)")
         Output.line("server names:   \(result.hosts.joined(separator: " "))")
         Output.line(

@@ -26,13 +26,16 @@ final class PackagedService: Sendable {
 
     /// Does nothing for another directory, or without systemd.
     @Sendable func stop() throws {
-        guard directory.isPackaged, geteuid() == 0, let state = Self.systemctl("show", "--property=ActiveState", "--value"),
+        guard directory.isPackaged, geteuid() == 0,
+            let state = Self.systemctl("show", "--property=ActiveState", "--value"),
             ["active", "activating", "reloading", "failed"].contains(state)
         else { return }
         // Ctrl-C or a lost connection must not leave the service stopped.
         for number in [SIGINT, SIGHUP, SIGPIPE] { signal(number, SIG_IGN) }
         isStopped.withLock { $0 = true }
-        guard Self.systemctl("stop") != nil else { throw StartError("systemctl could not stop kmsd; nothing was changed", .unavailable) }
+        guard Self.systemctl("stop") != nil else {
+            throw StartError("systemctl could not stop kmsd; nothing was changed", .unavailable)
+        }
     }
 
     /// Returns its output, or nil if it fails.
@@ -40,7 +43,9 @@ final class PackagedService: Sendable {
         let (process, output) = (Process(), Pipe())
         process.executableURL = URL(filePath: "/usr/bin/env")
         process.arguments = ["systemctl"] + arguments + ["kmsd.service"]
-        (process.standardInput, process.standardOutput, process.standardError) = (FileHandle.nullDevice, output, FileHandle.nullDevice)
+        (process.standardInput, process.standardOutput, process.standardError) = (
+            FileHandle.nullDevice, output, FileHandle.nullDevice
+        )
         guard (try? process.run()) != nil else { return nil }
         let text = String(decoding: (try? output.fileHandleForReading.readToEnd()) ?? Data(), as: UTF8.self)
         process.waitUntilExit()

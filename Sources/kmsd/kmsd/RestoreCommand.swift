@@ -55,7 +55,10 @@ struct RestoreCommand: ParsableCommand {
             show(result, of: restoration.file)
             summary = result.verification.summary
         }
-        var steps = ["on each web server: kmsctl nginx sync, and kmsctl status", "finally: kmsd test-backup with your copy of the master key"]
+        var steps = [
+            "on each web server: kmsctl nginx sync, and kmsctl status",
+            "finally: kmsd test-backup with your copy of the master key",
+        ]
         if isRunning {
             Output.line("kmsd.service:   running again")
         } else {
@@ -73,15 +76,20 @@ struct RestoreCommand: ParsableCommand {
         let key = result.masterKeyFile ?? "the one in KMSD_MASTER_KEY, which is stored nowhere"
         Output.line("master key:     \(key)\(result.isResealed ? " (not the backup's, but its successor)" : "")")
         Output.line("CA certificate: \(directory.authorityFile) (clients trust this one)")
-        if let kept = result.keptData { Output.line("replaced data:  \(kept) (it has the keys that are newer than the backup)") }
+        if let kept = result.keptData {
+            Output.line("replaced data:  \(kept) (it has the keys that are newer than the backup)")
+        }
         if let archives = result.archives {
             Output.line("not restored:   archives of the audit log; copy them to \(archives)")
         }
         if ignoreRetention { Output.line("not restored:   retention.conf; set the audit log's limits in kmsd.conf") }
-        for change in result.revocations { Output.line((ignoreRevocations ? "not repeated:   " : "revoked again:  ") + change) }
+        for change in result.revocations {
+            Output.line((ignoreRevocations ? "not repeated:   " : "revoked again:  ") + change)
+        }
         for gap in result.gaps { Output.line("warning:        a revocation may be missing: \(gap)") }
         if !result.knowsRevocations {
-            Output.line("revoke again:   whatever you revoked after the backup, because this machine has no record of it")
+            Output.line(
+                "revoke again:   whatever you revoked after the backup, because this machine has no record of it")
         }
         for deletion in result.deletions {
             Output.line("postponed:      the deletion of \(deletion.name.quoted), to \(deletion.date.rfc3339)")

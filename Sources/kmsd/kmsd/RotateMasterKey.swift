@@ -28,7 +28,9 @@ struct RotateMasterKey: ParsableCommand {
     @Option(help: "File containing the new passphrase. Default: KMSD_NEW_PASSPHRASE if set, otherwise a prompt.")
     var newPassphraseFile: String?
 
-    @Option(help: ArgumentHelp("Save the new key in this folder, take a backup, and test it with that copy.", valueName: "dir"))
+    @Option(
+        help: ArgumentHelp(
+            "Save the new key in this folder, take a backup, and test it with that copy.", valueName: "dir"))
     var copyTo: String?
 
     func run() throws {
@@ -49,7 +51,8 @@ struct RotateMasterKey: ParsableCommand {
         if isRunning { Output.line("kmsd.service:   running again") }
         guard let copy, let new, case .file(let path, _) = new.place else {
             let start = isRunning ? "" : "start kmsd, "
-            return Output.line("next:           \(start)copy the new master key, run kmsd backup, and run kmsd test-backup")
+            return Output.line(
+                "next:           \(start)copy the new master key, run kmsd backup, and run kmsd test-backup")
         }
         if let earlier = try copy.save(path) { Output.line("your old copy:  \(earlier)") }
         Output.line("your new copy:  \(copy.file)")
@@ -73,7 +76,8 @@ struct RotateMasterKey: ParsableCommand {
         let result = try rotation.run()
         switch result.newKey {
         case .file(let path, let isWrapped):
-            Output.line("new master key: \(Path.target(of: path))\(isWrapped ? ", protected by the new passphrase" : "")")
+            Output.line(
+                "new master key: \(Path.target(of: path))\(isWrapped ? ", protected by the new passphrase" : "")")
         case .variable:
             Output.line("new master key: the one in KMSD_NEW_MASTER_KEY; start kmsd with it in KMSD_MASTER_KEY")
         }
@@ -88,7 +92,8 @@ struct RotateMasterKey: ParsableCommand {
             return [passphrase]
         }
         _ = try BackupTest(of: backup, live: data.directory, masterKey: source).run(
-            in: "/var/tmp", retentionProblem: { Settings.retentionProblem(in: $0) }, progress: { _ in }, tell: Output.line)
+            in: "/var/tmp", retentionProblem: { Settings.retentionProblem(in: $0) }, progress: { _ in },
+            tell: Output.line)
         Output.line("tested:         your new copy restores \(backup)")
     }
 

@@ -22,7 +22,10 @@ struct TestBackup: ParsableCommand {
     @Option(help: ArgumentHelp("Where to create the temporary directory.", valueName: "dir"))
     var scratch: String = "/var/tmp"
 
-    @Argument(help: "Backup file, a folder for its newest one, or - for standard input. Default: the folder of the automatic backups.")
+    @Argument(
+        help:
+            "Backup file, a folder for its newest one, or - for standard input. Default: the folder of the automatic backups."
+    )
     var file: String?
 
     func run() throws {
@@ -41,7 +44,9 @@ struct TestBackup: ParsableCommand {
         switch result.masterKey {
         case .current:
             if !test.isElsewhere, !TestedMasterKey(in: data.directory).hasBackupElsewhere {
-                Output.line("next:           this file would be lost with kmsd's disk; copy the backups elsewhere, and test a copy")
+                Output.line(
+                    "next:           this file would be lost with kmsd's disk; copy the backups elsewhere, and test a copy"
+                )
             }
             Output.line("Your copy of the master key restores this backup, and is the current master key.")
         case .notCompared:

@@ -8,7 +8,6 @@ import pytest
 from kms import running_kms
 from kmsd_checks.authentic_rows import authentic_change
 from kmsd_checks.copied_rows import copy_row
-from processes import PATIENCE
 
 pytestmark = pytest.mark.slow
 

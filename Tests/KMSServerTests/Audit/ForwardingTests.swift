@@ -21,7 +21,9 @@ struct ForwardingTests {
     private static func file(_ kms: TestKMS) -> TestFile { TestFile(kms.directory.path + "/forwarded.jsonl") }
 
     private static func lines(_ kms: TestKMS) throws -> [Line] {
-        try (file(kms).content ?? Data()).split(separator: 10).map { try JSONDecoder().decode(Line.self, from: Data($0)) }
+        try (file(kms).content ?? Data()).split(separator: 10).map {
+            try JSONDecoder().decode(Line.self, from: Data($0))
+        }
     }
 
     /// Runs a forwarder until it has passed the records that exist now.

@@ -17,7 +17,8 @@ struct BackupScheduleTests {
             #expect(try schedule.run() != nil && schedule.run() == nil)
             let kid = try await kms.signingKey("k", app)
             #expect(try schedule.run() != nil)
-            try await kms.ask(.patch, "/crypto/v1/keys/\(kid)", #"{"description":"new"}"#, as: kms.administrator()).expect(200)
+            try await kms.ask(.patch, "/crypto/v1/keys/\(kid)", #"{"description":"new"}"#, as: kms.administrator())
+                .expect(200)
             #expect(try schedule.run(at: Timestamp(seconds: Timestamp.now.seconds + 80_000)) == nil)
             try await kms.ask(.delete, "/sys/v1/apps/\(app.id)", as: kms.administrator()).expect(204)
             #expect(try schedule.run() != nil)
@@ -39,13 +40,16 @@ struct BackupScheduleTests {
         func write(_ name: String, _ time: String, _ changes: String = "") throws {
             let manifest = #"CAST('{"version":1,"kmsd":"","time":"\#(time)"}' AS BLOB)"#
             try DatabaseQueue(path: folder[name].write(content).path)
-                .write { try $0.execute(sql: "UPDATE setting SET value = \(manifest) WHERE name = 'backup';" + changes) }
+                .write {
+                    try $0.execute(sql: "UPDATE setting SET value = \(manifest) WHERE name = 'backup';" + changes)
+                }
         }
         for day in 2...8 {
             for hour in 1...2 { try write("kmsd-2020010\(day)T0\(hour)0000Z", "2020-01-0\(day)T0\(hour):00:00Z") }
         }
         try write("kmsd-Mon", "2020-01-01T00:00:00Z")
-        try write("kmsd-Tue", "2020-01-01T00:00:00Z", "INSERT INTO account (acct_id, name, created_at) VALUES ('x', 'x', 0)")
+        try write(
+            "kmsd-Tue", "2020-01-01T00:00:00Z", "INSERT INTO account (acct_id, name, created_at) VALUES ('x', 'x', 0)")
         try write("mine", "2020-01-01T00:00:00Z")
         try write("kmsd-29990101T000000Z", "2999-01-01T00:00:00Z")
         try folder["kmsd-20200101T000000Z.unfinished-abc"].write([])

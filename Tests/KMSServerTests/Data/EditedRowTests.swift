@@ -31,8 +31,10 @@ struct EditedRowTests {
         arguments: [
             (addExport, "sobject: the row"), ("UPDATE sobject SET name = 'other'", "sobject: the row"),
             ("UPDATE app_group SET permissions = NULL", "app_group: the row"),
-            ("UPDATE app SET role = 'admin'", "app: the row"), ("UPDATE app SET name = name || char(0, 97)", "app: the row"),
-            ("UPDATE user SET password_hash = 'x'", "user: the row"), ("UPDATE member SET pending = 1", "member: the row"),
+            ("UPDATE app SET role = 'admin'", "app: the row"),
+            ("UPDATE app SET name = name || char(0, 97)", "app: the row"),
+            ("UPDATE user SET password_hash = 'x'", "user: the row"),
+            ("UPDATE member SET pending = 1", "member: the row"),
             (#"UPDATE "group" SET approval_policy = '{}'"#, "group: the row"),
             ("UPDATE account SET totp_required = 1", "account: the row"),
             ("INSERT INTO setting VALUES ('allowed-exports', x'00')", "was changed or added"),
@@ -56,7 +58,8 @@ struct EditedRowTests {
             let app = try await kms.app("web")
             let earlier = KeyFolder(of: kms.directory).path + "/earlier"
             try Self.edit(kms.directory, "VACUUM INTO '\(earlier)'")
-            try await kms.ask(.patch, "/sys/v1/apps/\(app.id)", #"{"enabled":false}"#, as: kms.administrator()).expect(200)
+            try await kms.ask(.patch, "/sys/v1/apps/\(app.id)", #"{"enabled":false}"#, as: kms.administrator()).expect(
+                200)
             #expect(try Self.findings(kms.directory).isEmpty)
             try Self.edit(
                 kms.directory,
@@ -64,7 +67,9 @@ struct EditedRowTests {
                 ATTACH '\(earlier)' AS earlier; UPDATE app SET enabled = 1;
                 REPLACE INTO row_mac SELECT * FROM earlier.row_mac WHERE kind = 'app'
                 """)
-            #expect(try Self.findings(kms.directory) == "table row_mac: a row was removed with its MAC, or replaced by an earlier version")
+            #expect(
+                try Self.findings(kms.directory)
+                    == "table row_mac: a row was removed with its MAC, or replaced by an earlier version")
             expectFailure(.data, "earlier version") { try DataStore.open(kms.directory, masterKey: .init()) }
         }
     }
@@ -75,7 +80,8 @@ struct EditedRowTests {
             let app = try await kms.app("web")
             let kid = try await kms.signingKey("k", app)
             try Self.edit(kms.directory, Self.addExport)
-            try await kms.ask(.get, "/crypto/v1/keys/\(kid)/export", as: app.authorization).expect(503, "modified outside")
+            try await kms.ask(.get, "/crypto/v1/keys/\(kid)/export", as: app.authorization).expect(
+                503, "modified outside")
             await #expect(throws: DatabaseError.self) { try await kms.execute("UPDATE sobject SET name = 'other'") }
             try Self.edit(kms.directory, "UPDATE app SET role = 'admin'")
             kms.core.apps.forget(app.id)

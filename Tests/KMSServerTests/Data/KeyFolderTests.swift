@@ -14,13 +14,16 @@ struct KeyFolderTests {
         let directory = DataDirectory(folder["data"].path)
         #expect(try Initialization(directory: directory).run().masterKeyFile == folder["data-key/master.key"].path)
         let key = try #require(directory.files["master.key"].content)
-        #expect(try directory.filesWithKey(key) == [folder["data-key/master.key"].path] && folder["data-key"].mode == 0o700)
+        #expect(
+            try directory.filesWithKey(key) == [folder["data-key/master.key"].path] && folder["data-key"].mode == 0o700)
         try FileManager.default.moveItem(atPath: directory.path, toPath: folder["first"].path)
         #expect(try Initialization(directory: directory).run().masterKeyFile == folder["data-key/master-2.key"].path)
         #expect(folder["first/master.key"].content == key)
     }
 
-    @Test("an earlier release's key moves only after its copy has passed the test, also after an interruption", arguments: 0...2)
+    @Test(
+        "an earlier release's key moves only after its copy has passed the test, also after an interruption",
+        arguments: 0...2)
     func move(stepsDone: Int) throws {
         let directory = try TestDirectory.make()
         let safe = try TestFile.temporaryFolder()
@@ -29,7 +32,8 @@ struct KeyFolderTests {
         let key = try #require(directory.files["master.key"].content)
         for file in [directory.files["master.key"], TestFile(keys.path)] { file.remove() }
         try directory.files["master.key"].write(key)
-        let old = try directory.files["master.key.old-2026-01-01-ab"].write(String(repeating: "5a", count: 32).utf8).content
+        let old = try directory.files["master.key.old-2026-01-01-ab"].write(String(repeating: "5a", count: 32).utf8)
+            .content
         try DataStore.open(directory, masterKey: .init()).pool.close()
         #expect(try directory.filesWithKey(key) == [directory.masterKeyFile])
         #expect(try directory.filesWithKey(#require(old)).isEmpty)
@@ -41,7 +45,10 @@ struct KeyFolderTests {
             let id = try DataStore.masterKey(of: directory, from: .init()).key.id(in: ProcessContext.get())
             try TestedMasterKey(in: directory).record(id: id, isElsewhere: false)
             let file = try keys.store(Secret(key))
-            if stepsDone == 2 { try FileManager.default.createSymbolicLink(atPath: directory.masterKeyFile + ".link", withDestinationPath: file) }
+            if stepsDone == 2 {
+                try FileManager.default.createSymbolicLink(
+                    atPath: directory.masterKeyFile + ".link", withDestinationPath: file)
+            }
             try DataStore.open(directory, masterKey: .init()).pool.close()
         }
         #expect(try directory.filesWithKey(key) == [keys.defaultFile] && directory.files["master.key"].content == key)
@@ -54,7 +61,9 @@ struct KeyFolderTests {
         let backup = try Backup(of: directory).run().file
         for folder in [directory.path, KeyFolder(of: directory).path, directory.backups.path] {
             expectFailure(.usage, "keep your copy") { try MasterKeyCopy(in: folder, of: directory) }
-            expectFailure(.usage, "keep your copy") { try BackupTest(of: backup, live: directory, masterKey: .init(file: folder + "/copy")) }
+            expectFailure(.usage, "keep your copy") {
+                try BackupTest(of: backup, live: directory, masterKey: .init(file: folder + "/copy"))
+            }
         }
     }
 

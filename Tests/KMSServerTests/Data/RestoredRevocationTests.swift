@@ -21,7 +21,8 @@ struct RestoredRevocationTests {
         func change(_ method: HTTPRequest.Method, _ path: String, _ body: String? = nil) async throws {
             try await TestKMS.run(on: directory) { kms in
                 let path = path.replacing("APP", with: app.id).replacing("KID", with: kid)
-                let answer = try await kms.ask(method, path, body?.replacing("GROUP", with: app.group), as: kms.administrator())
+                let answer = try await kms.ask(
+                    method, path, body?.replacing("GROUP", with: app.group), as: kms.administrator())
                 #expect(answer.status < 300, "\(answer.text)")
             }
         }
@@ -60,7 +61,10 @@ struct RestoredRevocationTests {
             (.patch, "/sys/v1/apps/APP", #"{"enabled":false}"#, #"app "web": disabled"#),
             (.post, "/sys/v1/apps/APP/reset_secret", "{}", #"app "web": its later credential"#),
             (.patch, "/sys/v1/apps/APP", #"{"mod_groups":{"GROUP":["VERIFY"]}}"#, #"app "web": fewer permissions"#),
-            (.patch, "/sys/v1/apps/APP", #"{"ip_address_policy":{"whitelist":["192.0.2.1"]}}"#, #"app "web": its later addresses"#),
+            (
+                .patch, "/sys/v1/apps/APP", #"{"ip_address_policy":{"whitelist":["192.0.2.1"]}}"#,
+                #"app "web": its later addresses"#
+            ),
             (.post, "/crypto/v1/keys/KID/revoke", #"{"code":"KeyCompromise"}"#, #"key "k": revoked"#),
             (.patch, "/crypto/v1/keys/KID", #"{"enabled":false}"#, #"key "k": disabled"#),
             (.patch, "/crypto/v1/keys/KID", #"{"key_ops":["VERIFY"]}"#, #"key "k": fewer operations"#),
@@ -74,7 +78,9 @@ struct RestoredRevocationTests {
         }
     }
 
-    @Test("either the old data or the file beside the backups is enough, and a damaged line is reported", arguments: [true, false])
+    @Test(
+        "either the old data or the file beside the backups is enough, and a damaged line is reported",
+        arguments: [true, false])
     func sources(losesData: Bool) async throws {
         try await Self.run { stage in
             try await stage.change(.delete, "/sys/v1/apps/APP")
@@ -83,10 +89,13 @@ struct RestoredRevocationTests {
             if losesData {
                 stage.directory.files.remove()
             } else {
-                try file.write(String(decoding: #require(file.content), as: UTF8.self).replacing("app", with: "key").utf8)
+                try file.write(
+                    String(decoding: #require(file.content), as: UTF8.self).replacing("app", with: "key").utf8)
             }
             let result = try stage.restore()
-            #expect(result.revocations.count == 1 && result.gaps.isEmpty == losesData && (result.keptData == nil) == losesData)
+            #expect(
+                result.revocations.count == 1 && result.gaps.isEmpty == losesData
+                    && (result.keptData == nil) == losesData)
             #expect(try await !stage.signs())
         }
     }
@@ -106,8 +115,11 @@ struct RestoredRevocationTests {
     @Test("what was taken back, or is ignored on purpose, is not repeated, and nothing is granted")
     func notRepeated() async throws {
         try await Self.run { stage in
-            for isEnabled in [false, true] { try await stage.change(.patch, "/sys/v1/apps/APP", #"{"enabled":\#(isEnabled)}"#) }
-            try await stage.change(.patch, "/crypto/v1/keys/KID", #"{"key_ops":["SIGN","VERIFY","AGREEKEY","APPMANAGEABLE"]}"#)
+            for isEnabled in [false, true] {
+                try await stage.change(.patch, "/sys/v1/apps/APP", #"{"enabled":\#(isEnabled)}"#)
+            }
+            try await stage.change(
+                .patch, "/crypto/v1/keys/KID", #"{"key_ops":["SIGN","VERIFY","AGREEKEY","APPMANAGEABLE"]}"#)
             try await stage.change(.post, "/crypto/v1/keys/KID/destroy")
             #expect(try !stage.restore().revocations.contains { $0.hasPrefix("app") })
             #expect(try await stage.signs())
@@ -117,7 +129,9 @@ struct RestoredRevocationTests {
         }
     }
 
-    @Test("a replaced password, TLS key and master key stay replaced, whichever master key is given", arguments: [true, false])
+    @Test(
+        "a replaced password, TLS key and master key stay replaced, whichever master key is given",
+        arguments: [true, false])
     func commands(givesOldKey: Bool) async throws {
         try await Self.run { stage in
             let directory = stage.directory
@@ -133,7 +147,11 @@ struct RestoredRevocationTests {
             #expect(result.revocations == [#"user "admin@localhost": the later password"#, "kmsd's TLS key: replaced"])
             #expect(result.isResealed && directory.files["master.key"].content == new)
             #expect(try await stage.signs())
-            #expect(try Restoration(of: Backup(of: directory).run().file, to: DataDirectory(directory.path + "-before"), masterKey: .init(file: directory.masterKeyFile)).run { _ in }.isAuthenticated)
+            #expect(
+                try Restoration(
+                    of: Backup(of: directory).run().file, to: DataDirectory(directory.path + "-before"),
+                    masterKey: .init(file: directory.masterKeyFile)
+                ).run { _ in }.isAuthenticated)
         }
     }
 
@@ -149,7 +167,10 @@ struct RestoredRevocationTests {
                 try UserStore.removeMember(first, in: db)
             }
             try store.pool.close()
-            #expect(try stage.restore().revocations == [#"user "admin@localhost": locked out until you run kmsd reset-password"#])
+            #expect(
+                try stage.restore().revocations == [
+                    #"user "admin@localhost": locked out until you run kmsd reset-password"#
+                ])
             try await TestKMS.run(on: stage.directory) { kms in
                 let basic = "Basic " + base64("admin@localhost:\(TestKMS.password)".utf8)
                 try await kms.ask(.post, "/sys/v1/session/auth", as: basic).expect(401)
@@ -166,7 +187,9 @@ struct RestoredRevocationTests {
             stage.directory.unlock()
             let kept = try [stage.restore(), stage.restore()].compactMap(\.keptData)
             #expect(kept == ["-before", "-before-2"].map { stage.directory.path + $0 })
-            for path in kept { #expect(try Verification.run(DataDirectory(path), masterKey: .init()) { _ in }.objects == 1) }
+            for path in kept {
+                #expect(try Verification.run(DataDirectory(path), masterKey: .init()) { _ in }.objects == 1)
+            }
         }
     }
 }

@@ -57,8 +57,10 @@ extension DataDirectory {
 
     /// The files in its own folders, without links, that have a master key in the clear.
     func filesWithKey(_ text: Data) throws -> [String] {
-        try [path, KeyFolder(of: self).path, backups.path].map(TestFile.init).flatMap { folder in folder.names.map { folder[$0] } }
-            .filter { try Path.link(at: $0.path) == nil && $0.holds(text.prefix(64)) }.map(\.path)
+        try [path, KeyFolder(of: self).path, backups.path].map(TestFile.init).flatMap { folder in
+            folder.names.map { folder[$0] }
+        }
+        .filter { try Path.link(at: $0.path) == nil && $0.holds(text.prefix(64)) }.map(\.path)
     }
 
     /// Lets another command lock the directory. A lock lasts as long as its process, which is that of all tests.

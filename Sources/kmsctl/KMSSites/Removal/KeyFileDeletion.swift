@@ -115,9 +115,13 @@ package final class KeyFileDeletion: SiteChange {
     }
 
     /// Why no tested backup is known to have a key.
-    private static func missingBackup(of key: Sobject, named name: String, _ backup: LastBackup?) -> (reason: String, remedy: String)? {
+    private static func missingBackup(of key: Sobject, named name: String, _ backup: LastBackup?) -> (
+        reason: String, remedy: String
+    )? {
         guard let backup else {
-            return ("kmsctl cannot see whether the KMS has a backup.", "If it has one with this key, add --allow-no-backup.")
+            return (
+                "kmsctl cannot see whether the KMS has a backup.", "If it has one with this key, add --allow-no-backup."
+            )
         }
         guard backup.hasUntestedMasterKey != true else {
             return ("It may be the only copy, because \(LastBackup.untestedMasterKey).", backup.testInstruction)

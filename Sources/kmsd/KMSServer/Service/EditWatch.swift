@@ -17,12 +17,16 @@ struct EditWatch {
     }
 
     /// On the writing connection, this changes only with the commits of other programs.
-    @Sendable private static func version(_ db: Database) throws -> Int? { try Int.fetchOne(db.cachedStatement(sql: "PRAGMA data_version")) }
+    @Sendable private static func version(_ db: Database) throws -> Int? {
+        try Int.fetchOne(db.cachedStatement(sql: "PRAGMA data_version"))
+    }
 
     func run() async {
         var checked = versionAtStart
         while (try? await Task.sleep(for: .seconds(1))) != nil {
-            guard let version = try? await core.pool.writeWithoutTransaction(Self.version), version != checked else { continue }
+            guard let version = try? await core.pool.writeWithoutTransaction(Self.version), version != checked else {
+                continue
+            }
             do {
                 try await core.pool.read { [core] db in try core.rows.refuseEdits(in: db) }
                 checked = version

@@ -39,7 +39,8 @@ package struct BackupStatus {
     package static func record(_ success: (start: Timestamp, file: String)?, in directory: DataDirectory) {
         _ = withFile(in: directory, O_RDWR) { old, descriptor -> Bool in
             let new = BackupStatus(
-                lastSuccess: success?.start.seconds ?? old.lastSuccess, hasFailed: success == nil, file: success?.file ?? old.file)
+                lastSuccess: success?.start.seconds ?? old.lastSuccess, hasFailed: success == nil,
+                file: success?.file ?? old.file)
             let bytes = (new.line + new.file).utf8
             return writeAll(bytes, to: descriptor) && ftruncate(descriptor, bytes.count) == 0
         }

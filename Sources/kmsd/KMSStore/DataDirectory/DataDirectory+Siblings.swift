@@ -32,9 +32,14 @@ extension DataDirectory {
 
     /// A saved copy of the master key must not be lost with kmsd's files, nor be copied with its backups.
     package func refuseOwnFolder(_ folder: String, for copy: String) throws(StartError) {
-        let own = [("data directory", path), ("folder of kmsd's own key", KeyFolder(of: self).path), ("folder of the backups", backups.path)]
-        guard let given = FileIdentity(of: folder), let (name, _) = own.first(where: { FileIdentity(of: $1) == given }) else { return }
-        throw StartError("\(copy) is in the \(name); keep your copy of the master key elsewhere, and specify that", .usage)
+        let own = [
+            ("data directory", path), ("folder of kmsd's own key", KeyFolder(of: self).path),
+            ("folder of the backups", backups.path),
+        ]
+        guard let given = FileIdentity(of: folder), let (name, _) = own.first(where: { FileIdentity(of: $1) == given })
+        else { return }
+        throw StartError(
+            "\(copy) is in the \(name); keep your copy of the master key elsewhere, and specify that", .usage)
     }
 
     /// Whether a file would survive the loss of the data's disk.

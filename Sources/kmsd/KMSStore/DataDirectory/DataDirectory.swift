@@ -53,7 +53,8 @@ package struct DataDirectory: Sendable {
             throw StartError(cannot: "write \(file)", errno, otherwise: .cannotCreate)
         }
         let descriptor = new.descriptor
-        guard owner?.take(descriptor) ?? true, content.withBytes({ writeAll($0, to: descriptor) }), new.commit(overwrites: overwrites)
+        guard owner?.take(descriptor) ?? true, content.withBytes({ writeAll($0, to: descriptor) }),
+            new.commit(overwrites: overwrites)
         else { throw StartError(cannot: "write \(file)", errno, otherwise: .cannotCreate) }
         try FileCheck.sync(Path.parent(of: file))
     }

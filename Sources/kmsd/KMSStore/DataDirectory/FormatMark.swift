@@ -24,7 +24,9 @@ package struct FormatMark {
     func set() { try? directory.write(Secret(""), to: path, mode: 0o600) }
 
     package func refuseOlder(_ db: Database, _ key: FoundMasterKey) throws {
-        guard Path.isTaken(path), try StoreKeys.check(DataStore.engine(directory, key, in: db), in: db) != .whole else { return }
+        guard Path.isTaken(path), try StoreKeys.check(DataStore.engine(directory, key, in: db), in: db) != .whole else {
+            return
+        }
         throw StartError(
             "the database has an earlier format than this master key has opened before, so it may have been edited; "
                 + "run kmsd restore --replace. If you have put that data there yourself, delete \(path)", .data)

@@ -52,7 +52,9 @@ package struct KeyFolder {
     package static func link(_ directory: DataDirectory, to file: String) throws(StartError) {
         let new = directory.masterKeyFile + ".link"
         unlink(new)
-        guard symlink(file, new) == 0, directory.owner?.take(link: new) ?? true, rename(new, directory.masterKeyFile) == 0 else {
+        guard symlink(file, new) == 0, directory.owner?.take(link: new) ?? true,
+            rename(new, directory.masterKeyFile) == 0
+        else {
             throw StartError(cannot: "write \(directory.masterKeyFile)", errno, otherwise: .cannotCreate)
         }
         try FileCheck.sync(directory.path)
@@ -64,7 +66,8 @@ package struct KeyFolder {
     /// The key is on the disk in both places before the link replaces it, so the next call finishes an interrupted one.
     package func takeKeyOfDataDirectory(tell: (String) -> Void) {
         do throws(StartError) {
-            guard Path.link(at: directory.masterKeyFile) == nil, let text = try MasterKeyFile.content(directory.masterKeyFile)
+            guard Path.link(at: directory.masterKeyFile) == nil,
+                let text = try MasterKeyFile.content(directory.masterKeyFile)
             else { return }
             let file = try store(text)
             try Self.link(directory, to: file)

@@ -30,7 +30,8 @@ package struct MasterKeySource: Sendable {
         guard file == nil, let variable else { return nil }
         guard let key = variable.withBytes({ MasterKey(text: $0) }) else {
             throw StartError(
-                "\(variableName) is not a master key: expected 64 hexadecimal digits, as printed by openssl rand -hex 32")
+                "\(variableName) is not a master key: expected 64 hexadecimal digits, as printed by openssl rand -hex 32"
+            )
         }
         return FoundMasterKey(key: key, place: .variable(variableName))
     }

@@ -24,7 +24,9 @@ package struct Mount {
             // A later mount hides an earlier one.
             if (place + "/").hasPrefix(point + "/"), point.count >= found?.length ?? 0 { found = (point.count, fields) }
         }
-        guard let fields = found?.fields, let type = fields.drop(while: { $0 != "-" }).dropFirst().first else { return nil }
+        guard let fields = found?.fields, let type = fields.drop(while: { $0 != "-" }).dropFirst().first else {
+            return nil
+        }
         (fileSystem, root) = (type, fields[3])
     }
 
@@ -32,7 +34,8 @@ package struct Mount {
     package var isTemporary: Bool {
         // Docker and Podman name an anonymous volume by 64 hexadecimal digits.
         let volume = root.split(separator: "/").suffix(2)
-        let isAnonymous = volume.last == "_data" && volume.first.map { $0.count == 64 && $0.allSatisfy(\.isHexDigit) } == true
+        let isAnonymous =
+            volume.last == "_data" && volume.first.map { $0.count == 64 && $0.allSatisfy(\.isHexDigit) } == true
         return isAnonymous || ["tmpfs", "ramfs", "overlay", "fuse.fuse-overlayfs"].contains(fileSystem)
     }
 }

@@ -35,7 +35,9 @@ package struct RetiredKeys {
         for file in ownFolders.flatMap(Self.files) where Path.link(at: file) == nil {
             do {
                 // A key that is encrypted under itself would be lost.
-                guard case .plain(let old, _)? = try? MasterKeyFile.read(file), !old.text.equals(current.text) else { continue }
+                guard case .plain(let old, _)? = try? MasterKeyFile.read(file), !old.text.equals(current.text) else {
+                    continue
+                }
                 try store(old, under: current, as: file)
                 tell("encrypted \(file) under the current master key, which now restores older backups too")
             } catch {
@@ -54,7 +56,8 @@ package struct RetiredKeys {
         while let next = untried.popLast() {
             let engine = try CryptoEngine(masterKey: next, in: ProcessContext.get())
             for box in boxes {
-                guard let old = try? engine.open(Array(box), as: .retiredMasterKey).withBytes({ MasterKey(text: $0) }) else { continue }
+                guard let old = try? engine.open(Array(box), as: .retiredMasterKey).withBytes({ MasterKey(text: $0) })
+                else { continue }
                 boxes.remove(box)
                 found.append(old)
                 untried.append(old)
@@ -64,8 +67,11 @@ package struct RetiredKeys {
     }
 
     private static func box(in file: String) -> Data? {
-        guard var given = try? GivenFile(path: file, limit: 4_096), let text = try? SecretText.word(Secret(copying: &given.bytes))
+        guard var given = try? GivenFile(path: file, limit: 4_096),
+            let text = try? SecretText.word(Secret(copying: &given.bytes))
         else { return nil }
-        return text.withBytes { $0.starts(with: prefix.utf8) ? Data(base64Encoded: Data($0.dropFirst(prefix.utf8.count))) : nil }
+        return text.withBytes {
+            $0.starts(with: prefix.utf8) ? Data(base64Encoded: Data($0.dropFirst(prefix.utf8.count))) : nil
+        }
     }
 }

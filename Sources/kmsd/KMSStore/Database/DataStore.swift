@@ -61,7 +61,9 @@ package struct DataStore: Sendable {
         return store
     }
 
-    private static func replay(_ file: RevocationFile, _ keys: StoreKeys, in db: Database, _ tell: (String) -> Void) throws {
+    private static func replay(_ file: RevocationFile, _ keys: StoreKeys, in db: Database, _ tell: (String) -> Void)
+        throws
+    {
         let lines: [String]
         do {
             lines = try file.lines()

@@ -29,7 +29,8 @@ package struct Revocations: Sendable {
 
     /// - Parameter key: the audit log's, which outlives a master key.
     package init(key: Secret, in context: LibraryContext) throws(CryptoError) {
-        hash = try KeyedHash(key: KeyDerivation.hkdf(key, info: "kms-pkcs11 kmsd revocation 1", in: context), in: context)
+        hash = try KeyedHash(
+            key: KeyDerivation.hkdf(key, info: "kms-pkcs11 kmsd revocation 1", in: context), in: context)
     }
 
     /// Tells this KMS from others that share a folder.
@@ -122,9 +123,11 @@ package struct Revocations: Sendable {
 
     func store(_ entry: Entry, in db: Database) throws {
         let json = try StoredJSON.text(entry)
-        try db.execute(sql: "REPLACE INTO revocation VALUES (?, ?, ?)", arguments: [
-            entry.sequence, entry.subject, Hex.text(hash.code(Array(json.utf8))) + " " + json,
-        ])
+        try db.execute(
+            sql: "REPLACE INTO revocation VALUES (?, ?, ?)",
+            arguments: [
+                entry.sequence, entry.subject, Hex.text(hash.code(Array(json.utf8))) + " " + json,
+            ])
     }
 
     // MARK: Reading

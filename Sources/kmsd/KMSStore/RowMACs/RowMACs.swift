@@ -74,7 +74,8 @@ package final class RowMACs: Sendable {
     func addTriggers(to db: Database) throws {
         for (event, row) in [("INSERT", "new"), ("DELETE", "old")] {
             try db.addTrigger(
-                "sum_\(event)", "AFTER \(event) ON main.row_mac", "UPDATE row_sum SET box = kmsd_toggle(box, \(row).mac);")
+                "sum_\(event)", "AFTER \(event) ON main.row_mac",
+                "UPDATE row_sum SET box = kmsd_toggle(box, \(row).mac);")
         }
         for table in AuthenticatedTable.all {
             let check = "SELECT RAISE(ABORT, '\(Self.editMessage)') WHERE \(table.isEdited("old"));"
@@ -85,7 +86,9 @@ package final class RowMACs: Sendable {
                 INSERT INTO row_mac VALUES ('\(table.name)', \(table.id("new")), \(table.mac("new")));
                 """
             let update = "UPDATE OF \(table.columns.joined(separator: ", "))"
-            for (event, row, body) in [("INSERT", "new", add), (update, "old", check + remove + add), ("DELETE", "old", remove)] {
+            for (event, row, body) in [
+                ("INSERT", "new", add), (update, "old", check + remove + add), ("DELETE", "old", remove),
+            ] {
                 try db.addTrigger(
                     "mac_\(table.name)_\(event.prefix(6))",
                     "AFTER \(event) ON main.\"\(table.name)\" WHEN \(table.includes(row))", body)
@@ -100,7 +103,8 @@ package final class RowMACs: Sendable {
     /// Checks the rows of one ID, when they are loaded.
     static func check(_ id: String, _ tables: AuthenticatedTable..., in db: Database) throws {
         for table in tables {
-            let sql = "SELECT count(*) FROM \"\(table.name)\" AS r WHERE r.\(table.key[0]) = ? AND \(table.isEdited("r"))"
+            let sql =
+                "SELECT count(*) FROM \"\(table.name)\" AS r WHERE r.\(table.key[0]) = ? AND \(table.isEdited("r"))"
             guard try DirectStatement(sql, in: db).number(.text(id)) == 0 else {
                 throw KMSError(.serviceUnavailable, editMessage)
             }
@@ -117,7 +121,8 @@ package final class RowMACs: Sendable {
             for id in edited { try tell("table \(table.name): the row \(id.quoted) was changed or added") }
             let entries = "FROM row_mac WHERE kind = '\(table.name)'"
             // Counting is quicker than looking up each entry.
-            let isComplete = try Bool.fetchOne(db, sql: "SELECT (SELECT count(*) \(rows)) = (SELECT count(*) \(entries))")
+            let isComplete = try Bool.fetchOne(
+                db, sql: "SELECT (SELECT count(*) \(rows)) = (SELECT count(*) \(entries))")
             if edited.isEmpty, isComplete == true { continue }
             for id in try String.fetchAll(db, sql: "SELECT id \(entries) EXCEPT SELECT \(table.id("r")) \(rows)") {
                 try tell("table \(table.name): the row \(id.quoted) is missing")

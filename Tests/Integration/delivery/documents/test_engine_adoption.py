@@ -29,7 +29,9 @@ def adopt_and_undo(reader):
     output += reader.shell(f"{adopt} --engine-keys; kmsctl nginx sync; kmsctl nginx status --json; kmsctl doctor")
     assert "/etc/nginx/kms/www-example-com.pem" in reader.machine.read(SITE)
     reader.shell(f"systemctl stop kmsd; systemctl restart nginx; systemctl start kmsd; {VISIT}")
-    output += reader.shell(f"kmsctl nginx delete-key-files --yes --allow-no-backup; kmsctl nginx adopt --undo --yes; {VISIT}")
+    output += reader.shell(
+        f"kmsctl nginx delete-key-files --yes --allow-no-backup; kmsctl nginx adopt --undo --yes; {VISIT}"
+    )
     assert reader.machine.read(SITE) == before
     return output
 

@@ -111,7 +111,9 @@ def test_adoption_renewal_and_undo(server, pebble):
 def test_removal(server):
     adopt(server)
     server.shell("apt-get install --reinstall kmsctl; systemctl is-active kms-nginx-sync.timer")
-    server.shell("kmsctl nginx delete-key-files --yes --allow-no-backup; systemctl restart nginx; systemctl start kms-nginx-sync")
+    server.shell(
+        "kmsctl nginx delete-key-files --yes --allow-no-backup; systemctl restart nginx; systemctl start kms-nginx-sync"
+    )
     printed = server.shell(code_block("self-renewal.md", "kmsctl nginx remove").rstrip() + " --yes")
     server.shell(next(line for line in printed.splitlines() if "kmsctl key delete" in line) + " --yes")
     left = server.shell("kmsctl key list; systemctl list-timers --all; find /etc/nginx /var/lib/kms-renew /run/nginx*")

@@ -127,7 +127,9 @@ def rotate(site):
     assert old.read_text().startswith(ENCRYPTED) and site.old_key != site.key.read_text()
     site.kmsd("verify", "--master-key-file", site.key)
     site.kmsd("rotate-master-key", *site.options, "--new-master-key", "environment", KMSD_NEW_MASTER_KEY=NEW_KEY)
-    assert not site.key.exists() and [file.read_text()[: len(ENCRYPTED)] for file in site.added("old-*")] == 2 * [ENCRYPTED]
+    assert not site.key.exists() and [file.read_text()[: len(ENCRYPTED)] for file in site.added("old-*")] == 2 * [
+        ENCRYPTED
+    ]
     site.kmsd("rotate-master-key", KMSD_MASTER_KEY=NEW_KEY, KMSD_NEW_MASTER_KEY=NEW_KEY[::-1])
     site.kmsd("test-backup", site.safe / "backup", "--scratch", site.safe, KMSD_MASTER_KEY=NEW_KEY[::-1])
 

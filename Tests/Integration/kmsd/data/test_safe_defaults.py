@@ -42,7 +42,9 @@ def test_from_the_first_backup_to_a_restore(kms, tmp_path):
     kms.run_kmsctl("app", "delete", "web1", "--yes")
     kms.stop()
     (tmp_path / "safe").mkdir()
-    assert "your new copy restores" in output_of(run(kms.program, "rotate-master-key", *data, "--copy-to", tmp_path / "safe"))
+    assert "your new copy restores" in output_of(
+        run(kms.program, "rotate-master-key", *data, "--copy-to", tmp_path / "safe")
+    )
     assert 'revoked again:  app "web1": deleted' in output_of(run(kms.program, "restore", *data, "--replace", backup))
     assert (kms.data / "master.key").read_text() == (tmp_path / "safe/master.key").read_text()
     kms.start()

@@ -81,7 +81,11 @@ def test_a_file_that_changes_during_the_question_is_kept(web):
     ours, theirs = os.openpty()
     web.callback(os.close, ours)
     with subprocess.Popen(
-        web.command("delete-key-files", "--allow-no-backup"), env=web.env, stdin=theirs, stderr=theirs, stdout=subprocess.PIPE
+        web.command("delete-key-files", "--allow-no-backup"),
+        env=web.env,
+        stdin=theirs,
+        stderr=theirs,
+        stdout=subprocess.PIPE,
     ) as process:
         os.close(theirs)
         seen = b""
@@ -149,7 +153,12 @@ def test_killed_at_any_step(web, call):
 
     def is_killed(step) -> bool:
         strace = ("strace", "-o", web.folder / "trace", "-e", f"inject={call}:signal=KILL:when={step}")
-        return run(*strace, *web.command("delete-key-files", "--yes", "--allow-no-backup"), env=web.env, check=False).returncode != 0
+        return (
+            run(
+                *strace, *web.command("delete-key-files", "--yes", "--allow-no-backup"), env=web.env, check=False
+            ).returncode
+            != 0
+        )
 
     leftovers = 0
     for step in itertools.takewhile(is_killed, itertools.count(1)):

@@ -12,7 +12,6 @@ from kms import running_kms
 from processes import PATIENCE, clean_environment, output_of, run
 from services.openbao import OpenBao
 from services.pebble import Pebble
-from tls_material import written
 
 pytestmark = pytest.mark.slow
 
