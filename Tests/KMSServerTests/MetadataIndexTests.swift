@@ -46,6 +46,8 @@ struct MetadataIndexTests {
             #expect(try await MetadataIndexTests.names(kms, app, odd) == [])
             #expect(try await MetadataIndexTests.names(kms, app, "custom_metadata.b=x") == ["k"])
             #expect(try await kms.ask(.delete, path, as: app.authorization).status == 204)
+            #expect(try await MetadataIndexTests.names(kms, app, "custom_metadata.b=x") == [])
+            #expect(try await kms.ask(.delete, path + "?now=true", as: app.authorization).status == 204)
             #expect(try await kms.core.pool.read(MetadataIndexTests.entries) == ["l b=c", "l d="])
             // Nor does anybody see what belongs to others.
             let other = try await kms.app("other")

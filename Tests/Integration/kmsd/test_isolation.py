@@ -445,7 +445,7 @@ def test_the_audit_log_holds_nothing_foreign(apps):
         assert intruder.group in hit["_source"]["group_ids"]
         assert target["name"] not in hit["_source"]["message"] and owner.group not in hit["_source"]["group_ids"]
     for query in (f"object_id={target['kid']}", f"actor_id={owner.id}", f"object_id={MISSING}"):
-        assert intruder.rest.expect(200, "GET", f"/sys/v1/logs?{query}").json() == {"hits": []}
+        assert intruder.rest.expect(200, "GET", f"/sys/v1/logs?{query}").json()["hits"] == []
 
 
 def test_a_taken_name_tells_no_more_than_that(parties):

@@ -17,7 +17,12 @@ def test_no_secret_in_the_log(server, app, connect, canary, openssl_der):
 
     pem = openssl_der("genrsa", "2048")
     value = base64.b64encode(openssl_der("pkey", "-traditional", "-outform", "DER", input=pem)).decode()
-    bearer.expect(201, "PUT", KEYS, {"name": "logged", "obj_type": "RSA", "value": value})
+    bearer.expect(
+        201,
+        "PUT",
+        KEYS,
+        {"name": "logged", "obj_type": "RSA", "value": value, "key_ops": ["EXPORT", "SIGN", "DECRYPT", "ENCRYPT"]},
+    )
     secrets["key material"] = value[800:900]
     exported = bearer.expect(200, "POST", f"{KEYS}/export", {"name": "logged"}).json()["value"]
     assert exported == value

@@ -38,8 +38,7 @@ package struct ExportWatch: Sendable {
             let closed: [ExportStore.Key] = try await core.changeAll { db in
                 var allowed: AllowedExports = try AllowedExports(in: db)
                 let kids: ArraySlice<String> = try allowed.expired(in: db).prefix(Self.batchSize)
-                let keys: [ExportStore.Key] = try kids.flatMap { try ExportStore.keys(of: .key, id: $0, in: db) }
-                    .filter(\.isExportable)
+                let keys: [ExportStore.Key] = try ExportStore.exportable(among: kids, in: db)
                 for key in keys { try ExportStore.setExportable(false, key, in: db) }
                 for kid in kids { allowed.ends.removeValue(forKey: kid) }
                 try allowed.store(in: db)

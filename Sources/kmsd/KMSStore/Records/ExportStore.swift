@@ -44,10 +44,14 @@ package enum ExportStore {
 
     /// The keys of a group, or one key. Certificates, public keys and destroyed objects are omitted.
     package static func keys(of scope: Scope, id: String, in db: Database) throws -> [Key] {
+        try keys(of: scope, id: id, where: DeletionSchedule.hasSecret, in: db)
+    }
+
+    private static func keys(of scope: Scope, id: String, where condition: String, in db: Database) throws -> [Key] {
         let statement = try db.cachedStatement(
             sql: """
                 SELECT kid, attributes ->> '$.name', acct_id, group_id, json_extract(attributes, '$.key_ops') FROM sobject
-                WHERE \(scope.column) = ? AND sealed_value IS NOT NULL ORDER BY name
+                WHERE \(scope.column) = ? AND \(condition) ORDER BY name
                 """)
         return try Row.fetchAll(statement, arguments: [id]).map { row in
             let operations = try StoredJSON.value(KeyOperations.self, (row[4] as String?) ?? "[]")
@@ -68,9 +72,15 @@ package enum ExportStore {
         try statement.execute(arguments: [try StoredJSON.text(KeyOperations(operations)), key.kid])
     }
 
+    /// Those of these keys that have EXPORT. A deleted key counts, because it can be restored.
+    package static func exportable(among kids: some Sequence<String>, in db: Database) throws -> [Key] {
+        try kids.flatMap { try keys(of: .key, id: $0, where: "sealed_value IS NOT NULL", in: db) }.filter(
+            \.isExportable)
+    }
+
     /// The keys that still have EXPORT from the command, in any group, sorted by name.
     package static func stillAllowed(in db: Database) throws -> [Key] {
-        try AllowedExports(in: db).ends.keys.flatMap { try keys(of: .key, id: $0, in: db) }.filter(\.isExportable)
+        try exportable(among: AllowedExports(in: db).ends.keys, in: db)
             .sorted { ($0.name, $0.kid) < ($1.name, $1.kid) }
     }
 

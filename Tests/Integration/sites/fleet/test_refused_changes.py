@@ -30,4 +30,4 @@ def test_a_served_site_stays_and_a_stolen_key_does_not_return(binaries, pebble, 
 
         web1.report()
         assert "in 7 days" in host("site", "remove", WWW, "--yes")
-        assert {one["enabled"] for one in host.objects().values()} == {False}
+        assert host.objects() == {} and KEY in host("key", "list", "--deleted")
