@@ -52,6 +52,20 @@ struct ExportExpiryTests {
         }
     }
 
+    @Test("a key that is deleted at the expiry comes back without EXPORT")
+    func deletedKey() async throws {
+        try await TestKMS.run { kms in
+            let web = try await kms.app("web")
+            let kid = try await kms.signingKey("site", web)
+            let path = "/crypto/v1/keys/\(kid)"
+            try Self.allow("site", for: -1, kms)
+            try await kms.ask(.delete, path, as: web.authorization).expect(204)
+            try await ExportWatch(core: kms.core, logger: Logger(label: "test")).closeExpired()
+            try await kms.ask(.delete, path + "/scheduled_deletion", as: web.authorization).expect(200)
+            #expect(try await !Self.staysExportable(kid, kms))
+        }
+    }
+
     @Test("what an earlier release has allowed stays, until the command is repeated")
     func earlierRelease() async throws {
         try await TestKMS.run { kms in
