@@ -61,6 +61,9 @@ package struct Restoration: Sendable {
         package var gaps: [String] = []
         /// Where the replaced data is now.
         package var keptData: String?
+        /// The objects that only the replaced data has, and those that were deleted there.
+        package var missingObjects: [String] = []
+        package var returnedObjects: [String] = []
     }
 
     /// - Parameters:
@@ -203,6 +206,7 @@ package struct Restoration: Sendable {
             result.masterKeyFile = try masterKeys.install(for: directory)
             try freeze()
             try catchUp(store, masterKeys, from: Timestamp(utc: manifest.time) ?? .never, &result)
+            try compareObjects(in: store, &result)
             try BackupKey(masterKeys.latest.key).save(in: temporary)
         }
         result.deletions = try store.pool.read { db in try DeletionSchedule.all(in: db) }
@@ -230,8 +234,25 @@ package struct Restoration: Sendable {
         result.revocations = try store.pool.write { db in
             var keys = store.keys
             if masterKeys.isRotated { keys = try MasterKeyRotation.reseal(keys, under: masterKeys.latest.key, in: db) }
-            return try Replay(with: keys, in: db).run(later.entries, at: time, applies: replaysRevocations)
+            return try Replay(with: keys, earlierKeys: masterKeys.earlier, in: db)
+                .run(later.entries, at: time, applies: replaysRevocations)
         }
+    }
+
+    private func compareObjects(in store: DataStore, _ result: inout Result) throws {
+        func names(in db: Database) throws -> [String: String] {
+            let rows = try Row.fetchAll(db, sql: "SELECT kid, name FROM sobject WHERE \(DeletionSchedule.isNotDeleted)")
+            return rows.reduce(into: [:]) { names, row in names[row["kid"] as String? ?? ""] = row["name"] as String? }
+        }
+        // The data is often replaced because it is damaged.
+        guard Path.isTaken(directory.databaseFile),
+            let database = try? KMSDatabase.openWithoutTrace(directory.databaseFile)
+        else { return }
+        defer { try? database.close() }
+        guard let before = try? database.read(names) else { return }
+        let after = try store.pool.read(names)
+        result.missingObjects = before.filter { after[$0.key] == nil }.values.sorted()
+        result.returnedObjects = after.filter { before[$0.key] == nil }.values.sorted()
     }
 
     /// The backup may have been restored to recover one of these objects, and it lacks later cancellations.

@@ -7,6 +7,8 @@ internal import KMSSupport
 struct RestoreKeys {
     let ofBackup: MasterKey
     let latest: FoundMasterKey
+    /// All that are known before the latest one.
+    let earlier: [MasterKey]
 
     /// The file that the operator has named, or else the machine's own; nil for a variable.
     static func file(of source: MasterKeySource, for directory: DataDirectory) throws(StartError) -> String? {
@@ -40,19 +42,21 @@ struct RestoreKeys {
         }
         let folders = [backup, file].compactMap { $0.map(Path.parent) }
         let retired = RetiredKeys(of: directory)
-        let fitting = try ([given.key] + retired.predecessors(of: given.key, in: folders)).first {
+        let known = try retired.predecessors(of: given.key, in: folders) + (file.map(RetiredKeys.savedCopies) ?? [])
+        let fitting = try ([given.key] + known).first {
             try StoreKeys.check(CryptoEngine(masterKey: $0, in: context), in: db) != .foreign
         }
         guard let fitting else { throw directory.wrongMasterKey(given.place) }
         ofBackup = fitting
         // A later rotation has revoked the given key.
         guard !isTest, let own = Self.ownFile(of: directory), case .plain(let key, _)? = try? MasterKeyFile.read(own),
-            try retired.predecessors(of: key, in: folders).contains(where: { $0.text.equals(given.key.text) })
+            case let ofOwn = try retired.predecessors(of: key, in: folders),
+            ofOwn.contains(where: { $0.text.equals(given.key.text) })
         else {
-            latest = given
+            (latest, earlier) = (given, known)
             return
         }
-        latest = FoundMasterKey(key: key, place: .file(own, isWrapped: false))
+        (latest, earlier) = (FoundMasterKey(key: key, place: .file(own, isWrapped: false)), ofOwn + known)
     }
 
     var isRotated: Bool { !ofBackup.text.equals(latest.key.text) }

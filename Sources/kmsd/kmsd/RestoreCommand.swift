@@ -76,8 +76,12 @@ struct RestoreCommand: ParsableCommand {
         let key = result.masterKeyFile ?? "the one in KMSD_MASTER_KEY, which is stored nowhere"
         Output.line("master key:     \(key)\(result.isResealed ? " (not the backup's, but its successor)" : "")")
         Output.line("CA certificate: \(directory.authorityFile) (clients trust this one)")
-        if let kept = result.keptData {
-            Output.line("replaced data:  \(kept) (it has the keys that are newer than the backup)")
+        if let kept = result.keptData { Output.line("replaced data:  \(kept)") }
+        for name in result.missingObjects { Output.line("only there:     \(name.quoted)") }
+        for name in result.returnedObjects {
+            Output.line(
+                "back again:     \(name.quoted), which the replaced data did not have; delete it if it must not be used"
+            )
         }
         if let archives = result.archives {
             Output.line("not restored:   archives of the audit log; copy them to \(archives)")

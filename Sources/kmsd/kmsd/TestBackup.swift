@@ -54,7 +54,7 @@ struct TestBackup: ParsableCommand {
         case .other:
             let problem =
                 "the KMS in \(data.directory.path) has another master key than this backup; "
-                + "copy the current master key, run kmsd backup, and test again"
+                + "run kmsd backup, and test that one with a copy of the current master key"
             guard file == test.file else { throw StartError(problem, .data) }
             Output.line("warning:        \(problem)")
         }

@@ -62,7 +62,7 @@ package enum KMSRules {
         }
         guard state.isOnDataDisk == true else { return found }
         let remedy = """
-            Copy /var/lib/kmsd-backup to another disk or machine regularly, and test that copy: \
+            Copy its backups (normally /var/lib/kmsd-backup) to another disk or machine regularly, and test that copy: \
             `kmsd test-backup --master-key-file KEY-COPY FOLDER`.
             """
         return [Finding(.backupOnDataDisk, "no backup is known that would survive kmsd's disk", remedy: remedy)]

@@ -46,6 +46,14 @@ package struct RetiredKeys {
         }
     }
 
+    /// The operator's earlier copies beside a key file, to which `rotate-master-key --copy-to` has given dated names.
+    package static func savedCopies(beside file: String) -> [MasterKey] {
+        files(in: Path.parent(of: file)).compactMap { copy in
+            guard case .plain(let key, _)? = try? MasterKeyFile.read(copy) else { return nil }
+            return key
+        }
+    }
+
     /// The keys that a key leads to.
     ///
     /// - Parameter folders: searched beside kmsd's own.

@@ -54,7 +54,7 @@ package enum DeletionSchedule {
     static var isPending: String { "(sobject.rowid IN (SELECT rowid FROM \(scheduled)))" }
 
     /// `!Sobject.isDeleted` in SQL. With `sobject_by_facts`, it reads only the JSON of disabled objects.
-    static var isNotDeleted: String {
+    package static var isNotDeleted: String {
         """
         (json_extract(attributes, '$.enabled') IS NOT 0 OR \(date) IS NULL
             OR json_extract(attributes, '$.scheduled_deletion.keeps_object') IS 1)

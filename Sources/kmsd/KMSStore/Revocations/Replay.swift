@@ -9,8 +9,12 @@ internal import KMSSupport
 package struct Replay {
     private let keys: StoreKeys
     private let db: Database
+    private let earlierKeys: [MasterKey]
 
-    package init(with keys: StoreKeys, in db: Database) { (self.keys, self.db) = (keys, db) }
+    /// - Parameter earlierKeys: the master keys that were current when earlier entries were made.
+    package init(with keys: StoreKeys, earlierKeys: [MasterKey] = [], in db: Database) {
+        (self.keys, self.earlierKeys, self.db) = (keys, earlierKeys, db)
+    }
 
     /// Applies the entries that the database lacks, and audits them.
     ///
@@ -63,11 +67,11 @@ package struct Replay {
             try AccountStore.update(account, in: db)
             return ["account \(account.name.quoted): requires a second factor"]
         case .tlsKey(let certificate, let sealedKey):
-            guard opens(sealedKey, as: .tlsKey(name: TLSIdentityStore.Name.server.rawValue)) else {
+            guard let box = try resealed(sealedKey, as: .tlsKey(name: TLSIdentityStore.Name.server.rawValue)) else {
                 return ["kmsd's TLS key: still the old one; run kmsd rotate-tls-key"]
             }
             try TLSIdentityStore.set(
-                .server, .init(certificate: Array(certificate), sealedKey: Array(sealedKey)), in: db)
+                .server, .init(certificate: Array(certificate), sealedKey: box), in: db)
             return ["kmsd's TLS key: replaced"]
         case .census(let ids, _):
             return try Access.deletable(in: db).filter { !ids.contains($0.id) }.flatMap {
@@ -77,9 +81,11 @@ package struct Replay {
         return changes.isEmpty ? [] : ["\(subject): \(changes.joined(separator: ", "))"]
     }
 
-    /// False if another master key was current when the entry was made.
-    private func opens(_ box: Data, as what: CryptoEngine.Sealed) -> Bool {
-        (try? keys.engine.open(Array(box), as: what)) != nil
+    /// An entry's secret under the present master key; nil if the key of its time is unknown.
+    private func resealed(_ box: Data, as what: CryptoEngine.Sealed) throws -> [UInt8]? {
+        let engines = try [keys.engine] + earlierKeys.map { try CryptoEngine(masterKey: $0, in: keys.engine.context) }
+        let secret = engines.lazy.compactMap { try? $0.open(Array(box), as: what) }.first
+        return try secret.map { try keys.engine.seal($0, as: what) }
     }
 
     /// Returns false, with nothing changed, if the older data cannot do without the subject, such as its last administrator.
@@ -210,11 +216,11 @@ package struct Replay {
         if let hash = latest.votingKeyHash, try !SuspendedVotes.contains(app.id, in: db) {
             try SuspendedVotes.insert(app.id, votingKeyHash: Secret(hash), in: db)
         }
-        guard opens(latest.sealedSecret, as: .appSecret(id: app.id)) else {
+        guard let box = try resealed(latest.sealedSecret, as: .appSecret(id: app.id)) else {
             try AppCredentials(engine: keys.engine).set(nil, size: nil, migration: nil, of: &app)
             return ["a new API key, which kmsctl app show-key prints"]
         }
-        (app.secretHash, app.sealedSecret) = (Secret(latest.secretHash), Array(latest.sealedSecret))
+        (app.secretHash, app.sealedSecret) = (Secret(latest.secretHash), box)
         (app.credential, app.certificateHash) = (latest.credential, latest.certificateHash.map(Array.init))
         app.previous = nil
         if let hash = latest.previousHash, let until = latest.previousUntil {
@@ -254,9 +260,9 @@ package struct Replay {
         }
         guard user.totpID != latest.totpID else { return changes }
         try TOTPStore.remove(of: user.id, in: db)
-        guard let box = latest.sealedTOTP else { return changes + ["no second factor"] }
-        guard opens(box, as: .totp(user: user.id)) else { return try lockOut(user) }
-        try db.execute(sql: "INSERT INTO totp VALUES (?, ?, ?)", arguments: [user.id, latest.totpID, box])
+        guard let sealed = latest.sealedTOTP else { return changes + ["no second factor"] }
+        guard let box = try resealed(sealed, as: .totp(user: user.id)) else { return try lockOut(user) }
+        try db.execute(sql: "INSERT INTO totp VALUES (?, ?, ?)", arguments: [user.id, latest.totpID, Data(box)])
         return changes + ["the later second factor"]
     }
 

@@ -60,3 +60,37 @@ def test_an_edit_stops_kmsd_until_the_printed_restore(kms):
     run(kms.program, "restore", "--replace", "--data", kms.data)
     kms.start()
     assert kms.json("key", "show", "www")["enabled"]
+
+
+def test_a_restore_across_a_rotation_keeps_later_api_keys_and_names_what_differs(binaries, tmp_path):
+    with running_kms(binaries, tmp_path / "kms") as kms:
+
+        def kmsd(*arguments, data=kms.data) -> str:
+            return output_of(run(binaries.kmsd, *arguments, "--data", data))
+
+        def new_key(name: str):
+            kms.run_kmsctl("key", "generate", name, "--type=ec", "--group=web")
+
+        kms.run_kmsctl("group", "create", "web")
+        kms.run_kmsctl("app", "create", "web1", "--group=web")
+        new_key("deleted")
+        for folder in ("safe", "elsewhere"):
+            (tmp_path / folder).mkdir()
+        saved, old = tmp_path / "safe/master.key", tmp_path / "elsewhere/backup"
+        shutil.copy(kms.data / "master.key", saved)
+        kmsd("backup", old)
+        api_key = kms.run_kmsctl("app", "reset-key", "web1").stdout
+        kms.run_kmsctl("key", "delete", "deleted", "--yes")
+        new_key("later")
+        kms.stop()
+        kmsd("rotate-master-key", "--copy-to", saved.parent)
+        kmsd("restore", "--master-key-file", saved, old, data=tmp_path / "new-machine")
+        output = kmsd("restore", "--replace", old)
+        assert 'only there:     "later"' in output and 'back again:     "deleted"' in output
+        kms.start()
+        assert kms.run_kmsctl("app", "show-key", "web1").stdout == api_key
+        kms.stop()
+        kmsd("backup", tmp_path / "before", data=kms.data.with_name("data-before"))
+        kmsd("restore", "--replace", tmp_path / "before")
+        kms.start()
+        kms.run_kmsctl("key", "show", "later")
