@@ -44,7 +44,8 @@ package struct Replay {
         let changes: [String]
         switch access {
         case .key(let latest):
-            guard let key = try Access.key(id, in: db) else { return [] }
+            // A certificate grants nothing. Each renewal deactivates the one that the older data needs for its site.
+            guard let key = try Access.key(id, in: db), key.object.objType != .certificate else { return [] }
             (subject, changes) = ("key \(key.object.quotedLabel)", try restrict(key, to: latest))
         case .app(let latest):
             guard let app = try AppStore.find(id: id, in: db) else { return [] }

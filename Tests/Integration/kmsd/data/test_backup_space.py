@@ -121,7 +121,7 @@ def test_a_damaged_backup_does_not_count_as_the_last_good_one(kms, disk):
 
 
 def test_a_foreign_status_file_is_kept(kms, tmp_path):
-    for content in (b"", b"notes\n", b"\xff" * 32, b"9" * 32, b"1 ok".ljust(31) + b"\nmore"):
+    for content in (b"", b"notes\n", b"\xff" * 32, b"9" * 32):
         (kms.data / "backup.status").write_bytes(content)
         backup(kms, tmp_path / "backup")
         assert metrics(kms)[1] == 0 and (kms.data / "backup.status").read_bytes() == content

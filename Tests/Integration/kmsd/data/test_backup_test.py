@@ -47,7 +47,7 @@ def test_status_warns_until_the_current_copy_has_passed(kms):
     kms.start()
     save(kms, "new")
     assert "master key" in prove(kms, "new", "old.key", code=78)
-    assert "restores no new backup" in prove(kms, "old", "old.key")
+    assert "has another master key" in prove(kms, "old", "old.key")
     assert "specify your copy" in prove(kms, "new", kms.data / "master.key", code=64)
     assert "not compared" in prove(kms, "new", "new.key", "--data=elsewhere")
     assert warns(kms)
@@ -58,7 +58,7 @@ def test_status_warns_until_the_current_copy_has_passed(kms):
     assert "the master key, if you rotated it" in kmsd(kms, "restore", "--master-key-file=old.key", "old")
     kms.start()
     assert warns(kms)
-    assert "restores no new backup" in prove(kms, "new", "new.key") and warns(kms)
+    assert "has another master key" in prove(kms, "new", "new.key") and warns(kms)
 
 
 def test_wrong_files(kms, tmp_path):
