@@ -42,6 +42,8 @@ package struct TestCA {
     package let key: PrivateKey
     package let certificate: Certificate
 
+    package init(key: PrivateKey, certificate: Certificate) { (self.key, self.certificate) = (key, certificate) }
+
     /// - Parameter key: the key of another CA, for a cross-certificate.
     package init(_ name: String, by issuer: TestCA? = nil, key: PrivateKey? = nil, until end: Int64 = 4_000_000_000)
         throws

@@ -19,9 +19,9 @@ package struct CertificateChain {
     let context: LibraryContext
     /// The leaf's SubjectPublicKeyInfo, comparable with `Sobject.publicKeyInfo`.
     package let publicKeyInfo: [UInt8]
-    private let candidates: [Certificate]
+    let candidates: [Certificate]
     /// The candidates that have the name of the last certificate's issuer.
-    private var namesakes: [Certificate] { candidates.filter { $0.subject == top.issuer && top.subject != top.issuer } }
+    private var namesakes: [Certificate] { candidates.filter(top.namesIssuer) }
 
     /// - Parameter candidates: possible issuers. Roots and unrelated certificates are left out.
     package init(_ leaf: Certificate, candidates: [Certificate], in context: LibraryContext) throws {
@@ -41,7 +41,10 @@ package struct CertificateChain {
     }
 
     private func endsEarly() throws -> Bool {
-        guard !namesakes.isEmpty, try top.securityBits(in: context).signature != 0 else { return false }
+        // A CA that has changed its key has other certificates with its name.
+        guard !namesakes.isEmpty, !top.namesIssuer(top), try top.securityBits(in: context).signature != 0 else {
+            return false
+        }
         return try !namesakes.contains { try top.isIssued(by: $0, in: context) }
     }
 
@@ -56,7 +59,23 @@ package struct CertificateChain {
 
     /// The trust anchor, if it was among the candidates.
     var root: Certificate? {
-        namesakes.first { $0.subject == $0.issuer && (try? top.isIssued(by: $0, in: context)) == true }
+        namesakes.first {
+            $0.der != top.der && $0.isSelfSigned(in: context) && (try? top.isIssued(by: $0, in: context)) == true
+        }
+    }
+
+    package var isSelfSigned: Bool { leaf.isSelfSigned(in: context) }
+
+    /// This chain with the intermediates of the others that have its leaf. The longest path becomes the first.
+    package func merging(_ others: [CertificateChain]) throws -> CertificateChain {
+        let chains = [self] + others.filter { $0.leaf.der == leaf.der && $0.der != der }
+        guard chains.count > 1 else { return self }
+        var seen: Set<[UInt8]> = []
+        let all = chains.sorted { $0.issuersByPath.first?.count ?? 0 > $1.issuersByPath.first?.count ?? 0 }
+            .flatMap(\.candidates).filter { seen.insert($0.der).inserted }
+        var merged = try CertificateChain(leaf, candidates: all, in: context)
+        merged.notes = notes
+        return merged
     }
 
     /// - Parameter paths: the intermediates of each path.

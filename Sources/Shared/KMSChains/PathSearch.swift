@@ -16,7 +16,7 @@ struct PathSearch {
     private static var maxIntermediates: Int { 16 }
 
     init(_ candidates: [Certificate], in context: LibraryContext) {
-        self.candidates = candidates.filter { $0.subject != $0.issuer }
+        self.candidates = candidates
         self.context = context
     }
 
@@ -46,7 +46,8 @@ struct PathSearch {
     }
 
     private func isIssuer(_ candidate: Certificate, of certificate: Certificate) throws -> Bool {
-        guard candidate.subject == certificate.issuer else { return false }
+        // A client has the root itself.
+        guard certificate.namesIssuer(candidate), !candidate.isSelfSigned(in: context) else { return false }
         if try certificate.isIssued(by: candidate, in: context) { return true }
         // If OpenSSL lacks the signature's algorithm, the issuer's name must do. Clients verify the chain.
         return try certificate.securityBits(in: context).signature == 0

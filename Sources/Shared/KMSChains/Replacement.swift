@@ -39,7 +39,7 @@ package struct Replacement {
 
     /// Says what was left out of the new chain, and what it loses without being refused.
     package var notice: String? {
-        let all: [String] = omissions + [changedFirstPath, lostClientUse].compactMap(\.self)
+        let all: [String] = omissions + [lostClientUse].compactMap(\.self)
         return all.isEmpty ? nil : all.joined(separator: "; ")
     }
 
@@ -74,7 +74,8 @@ package struct Replacement {
                 .droppedName, "the new certificate lacks \(dropped.text), which the current one has",
                 remedy: "Use a certificate with all of the site's names.")
         }
-        return lostPath(of: current).map(lostAnchor)
+        if let lost = lostPath(of: current) { return lostAnchor(of: lost) }
+        return lostFirstPath(of: current)
     }
 
     /// A CA whose certificates always last only hours is accepted, because the current one then expires soon too.
@@ -97,12 +98,13 @@ package struct Replacement {
             + " certificate, as in proxy_ssl_certificate, use another one there"
     }
 
-    private var changedFirstPath: String? {
-        guard let old = current?.paths.first, let index = chain.paths.firstIndex(where: { leads($0, toAnchorOf: old) }),
-            index > 0
-        else { return nil }
-        return "warning: the path to \"\(old.top.issuerText(in: rules.context))\" is no longer the first."
-            + " Some clients, such as OpenSSL, try only the first path"
+    /// A new leaf may come from another CA. But no CA that the new chain still has may leave the first path.
+    private func lostFirstPath(of current: CertificateChain) -> ChainProblem? {
+        let hasSameLeaf = chain.leaf.der == current.leaf.der
+        guard chain.der != current.der, hasSameLeaf || chain.paths.count > 1 else { return nil }
+        return rules.lostIssuers(serving: chain, insteadOf: current.leaf, current.issuers)
+            .first { old in hasSameLeaf || chain.certificates.contains { rules.hasSameIssuer($0, as: old) } }
+            .map(rules.loss)
     }
 
     /// A path of the current chain whose clients would reject the new one.
@@ -115,25 +117,20 @@ package struct Replacement {
         let old: TrustAnchors.Reach = rules.anchors.reach(of: current, at: rules.now)
         let new: TrustAnchors.Reach = rules.anchors.reach(of: chain, at: rules.now)
         guard new >= old else { return paths.first }
-        if new != .unknown || current.leaf.subject == current.leaf.issuer { return nil }
+        if new != .unknown || current.isSelfSigned { return nil }
         return lost.first
     }
 
     /// Clients of a private CA trust the issuer of a path's last certificate.
     private func leads(_ path: CertificateChain, toAnchorOf old: CertificateChain) -> Bool {
-        let context = rules.context
-        if let root = path.root, root.subject == old.top.issuer {
-            return (try? old.top.isIssued(by: root, in: context)) == true
-        }
-        let key = try? old.top.authorityKeyIdentifier(in: context)
-        return path.certificates.contains {
-            $0.issuer == old.top.issuer && (key == nil || (try? $0.authorityKeyIdentifier(in: context)) ?? key == key)
-        }
+        if let root = path.root, (try? old.top.isIssued(by: root, in: rules.context)) == true { return true }
+        let hasOtherRoot = path.root.map(old.top.namesIssuer) == true
+        return path.certificates.dropLast(hasOtherRoot ? 1 : 0).contains { rules.hasSameIssuer($0, as: old.top) }
     }
 
     private func lostAnchor(of current: CertificateChain) -> ChainProblem {
         let (old, new) = (current.top.issuerText(in: rules.context), chain.top.issuerText(in: rules.context))
-        let lacksIssuers = chain.issuers.isEmpty && !current.issuers.isEmpty && chain.leaf.subject != chain.leaf.issuer
+        let lacksIssuers = chain.issuers.isEmpty && !current.issuers.isEmpty && !chain.isSelfSigned
         return ChainProblem(
             .lostAnchor,
             "the new chain has no path to the current trust anchor \"\(old)\": it "

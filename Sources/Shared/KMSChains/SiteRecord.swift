@@ -100,7 +100,7 @@ extension CertificateChain {
     }
 
     package var isPlaceholder: Bool {
-        leaf.subject == leaf.issuer && NameAttribute.all(of: leaf.subject) == [Self.placeholderName]
+        leaf.namesIssuer(leaf) && NameAttribute.all(of: leaf.subject) == [Self.placeholderName]
     }
 
     /// The names that a CA has certified. A placeholder has none.

@@ -32,9 +32,9 @@ package final class TrustAnchors {
     }
 
     private func reach(ofPath chain: CertificateChain, at time: Int64) -> Reach {
-        let issuers = Set(chain.certificates.map(\.issuer))
+        let path = chain.certificates
         let found = all.filter { anchor in
-            issuers.contains(anchor.subject) && (try? anchor.validity(in: context).contains(time)) == true
+            path.contains { $0.namesIssuer(anchor) } && (try? anchor.validity(in: context).contains(time)) == true
                 && (try? chain.leaf.objection(trusting: anchor, through: chain.issuers, in: context) == nil) == true
         }
         return found.map { anchor in added.contains { $0.der == anchor.der } ? .local : .everyone }.max() ?? .unknown

@@ -72,8 +72,11 @@ package enum KeyFileInput {
     /// Says what stays behind when a chain is imported. The chain's root is never stored, and never missed.
     package static func noteOthers(than chain: [[UInt8]], in file: KeyFile, _ path: String) {
         func parsed(_ der: [UInt8]) -> Certificate? { try? Certificate(der: der, in: ToolContext.get()) }
-        let root = chain.last.flatMap(parsed)?.issuer
-        let count = file.certificates.count { !chain.contains($0) && parsed($0)?.subject != root }
+        func isRoot(_ der: [UInt8]) -> Bool {
+            guard let root = parsed(der), chain.last.flatMap(parsed)?.namesIssuer(root) == true else { return false }
+            return (try? root.isSelfSigned(in: ToolContext.get())) == true
+        }
+        let count = file.certificates.count { !chain.contains($0) && !isRoot($0) }
         guard count > 0, let certificate = chain.first else { return }
         let subject =
             CertificateFacts(der: certificate).flatMap { $0.subject.isEmpty ? nil : $0.subject } ?? "the server"

@@ -52,7 +52,9 @@ def test_both_paths_are_served(site, uses_file, tmp_path):
 
     site.admin.env["SSL_CERT_FILE"] = str(written(tmp_path / "roots", OLD.pem + NEW.pem))
     assert 'no path to the current trust anchor "CN = New root"' in site.store(site.issue(CA), code=1)
-    assert "is no longer the first" in site.store(site.issue(CA).replace(CA.pem, CROSS + CA.pem))
+    reordered = site.issue(CA).replace(CA.pem, CROSS + CA.pem)
+    assert "list it first" in site.store(reordered, code=1)
+    site.store(reordered, "--allow-downgrade")
     nginx.deploy()
     connect(nginx.port, both_versions(written(tmp_path / "new.pem", NEW.pem))[1]).close()
 

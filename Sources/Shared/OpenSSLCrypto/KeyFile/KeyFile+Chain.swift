@@ -7,21 +7,12 @@ extension KeyFile {
     package func chain(of key: FoundKey? = nil, in context: LibraryContext) throws(CryptoError) -> [Certificate] {
         var rest: [Certificate] = []
         for der in certificates { rest.append(try Certificate(der: der, in: context)) }
-        let first: Int?
-        if let key {
-            first = rest.firstIndex { key.isOf($0.der, in: context) }
-        } else {
-            let issuers = Set(rest.filter { $0.issuer != $0.subject }.map(\.issuer))
-            first = rest.firstIndex { !issuers.contains($0.subject) } ?? rest.indices.first
-        }
-        guard let first else { return [] }
-        var chain = [rest.remove(at: first)]
-        while let last = chain.last, last.issuer != last.subject,
-            let next = rest.firstIndex(where: { $0.subject == last.issuer })
-        {
-            chain.append(rest.remove(at: next))
-        }
-        return chain + rest
+        var found = Certificate.leaf(among: rest, in: context)
+        if let key { found = rest.first { key.isOf($0.der, in: context) } }
+        guard let leaf = found, let index = rest.firstIndex(where: { $0.der == leaf.der }) else { return [] }
+        rest.remove(at: index)
+        let issuers = try leaf.issuers(among: rest, in: context)
+        return [leaf] + issuers + rest.filter { other in !issuers.contains { $0.der == other.der } }
     }
 
     /// All certificates as PEM, with their trust settings.

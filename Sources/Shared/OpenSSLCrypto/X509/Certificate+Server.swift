@@ -47,18 +47,6 @@ extension Certificate {
         }
     }
 
-    /// Whether `issuer` is named as this certificate's issuer and has signed it.
-    package func isIssued(by issuer: Certificate, in context: LibraryContext) throws(CryptoError) -> Bool {
-        try Certificate.withParsed(issuer.der, in: context) { (issuer) throws(CryptoError) in
-            try Certificate.withParsed(der, in: context) { (certificate) throws(CryptoError) in
-                context.asDefault {
-                    X509_check_issued(issuer, certificate) == X509_V_OK
-                        && X509_verify(certificate, X509_get0_pubkey(issuer)) == 1
-                }
-            }
-        }
-    }
-
     /// The two figures, in bits of security, that libssl compares with its security level. The signature is nil for a
     /// self-signed certificate, because libssl ignores it. An unknown algorithm has 0 bits.
     package func securityBits(in context: LibraryContext) throws(CryptoError) -> (key: Int, signature: Int?) {

@@ -6,6 +6,9 @@ package struct Certificate: Sendable {
     /// DER Names.
     package var subject: [UInt8]
     package var issuer: [UInt8]
+    /// OpenSSL's hashes of the two names. Unlike the DER, they are equal whenever it takes two names for the same.
+    var subjectHash: UInt
+    var issuerHash: UInt
     /// DER INTEGER.
     package var serialNumber: [UInt8]
     package var subjectPublicKeyInfo: [UInt8]
@@ -32,6 +35,8 @@ package struct Certificate: Sendable {
         self.der = der
         subject = try DER.encode("the certificate") { i2d_X509_NAME(X509_get_subject_name(certificate), $0) }
         issuer = try DER.encode("the certificate") { i2d_X509_NAME(X509_get_issuer_name(certificate), $0) }
+        subjectHash = X509_NAME_hash_ex(X509_get_subject_name(certificate), context.pointer, nil, nil)
+        issuerHash = X509_NAME_hash_ex(X509_get_issuer_name(certificate), context.pointer, nil, nil)
         serialNumber = try DER.encode("the certificate") { i2d_ASN1_INTEGER(X509_get0_serialNumber(certificate), $0) }
         subjectPublicKeyInfo = try DER.encode("the certificate") {
             i2d_X509_PUBKEY(X509_get_X509_PUBKEY(certificate), $0)

@@ -26,7 +26,7 @@ extension Sobject {
     /// The certificate in this object, if that is its own issuer.
     package func rootCertificate(in context: LibraryContext) -> Certificate? {
         guard let value, let certificate = try? Certificate(der: Array(value), in: context) else { return nil }
-        return certificate.subject == certificate.issuer ? certificate : nil
+        return certificate.isSelfSigned(in: context) ? certificate : nil
     }
 }
 

@@ -67,7 +67,7 @@ package final class EphemeralSource: EntrySource {
             return .keep
         }
         // Clients have the root themselves.
-        let others = issuers.prefix { $0.subject != $0.issuer }
+        let others = issuers.prefix { !$0.isSelfSigned(in: rules.context) }
         // Checked here as well, so that the CA issues no certificate that cannot be loaded.
         for issuer in others { try rules.checkStrength(issuer, "an intermediate CA certificate") }
         let plugin = try order.pluginID(client)

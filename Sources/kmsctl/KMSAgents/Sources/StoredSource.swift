@@ -12,7 +12,7 @@ package final class StoredSource: EntrySource {
     private var objects: [String: HostObjects] = [:]
     private var withdrawals = Withdrawals()
     /// Subjects of the root certificates in the KMS, once somebody has asked for them at this look.
-    private var roots: Set<[UInt8]>?
+    private var roots: [Certificate]?
 
     /// - Parameter list: asked before each pass.
     package init(rules: CertificateRules, list: @escaping () throws -> [HostObjects]) {
@@ -82,17 +82,17 @@ package final class StoredSource: EntrySource {
     /// there are none.
     private func advice(_ certificate: ServerCertificate, _ client: any KeyManager) -> String? {
         let leaf = certificate.chain[0]
-        guard certificate.chain.count == 1, leaf.subject != leaf.issuer else { return nil }
+        guard certificate.chain.count == 1, !leaf.isSelfSigned(in: rules.context) else { return nil }
         let roots = roots ?? readRoots(client)
         self.roots = roots
-        guard !roots.contains(leaf.issuer) else { return nil }
+        guard !roots.contains(where: leaf.namesIssuer) else { return nil }
         return "warning: it is loaded without a chain; if an intermediate CA issued it, clients will reject it: "
             + client.chainRemedy
     }
 
-    private func readRoots(_ client: any KeyManager) -> Set<[UInt8]> {
+    private func readRoots(_ client: any KeyManager) -> [Certificate] {
         let objects = (try? client.allCertificates()) ?? []
-        return Set(objects.compactMap { $0.rootCertificate(in: rules.context)?.subject })
+        return objects.compactMap { $0.rootCertificate(in: rules.context) }
     }
 
     /// Close to the end, more often: a renewed certificate must not come too late.

@@ -109,6 +109,7 @@ struct AdoptionPlan {
             do {
                 if options.sites.isEmpty, sets.count > 1 { try Self.refuseCatchAll(groups) }
                 let plans = try groups.filter { !finishIfDeployed($0) }.map { group in
+                    try group.checkClients(rules)
                     let entry = byCertificate[group.chain.fingerprint]
                     let finding = try published.find(group, name: Self.baseName(for: group.members[0]), entry: entry)
                     return (group, try planner.plan(for: group, entry: entry, finding))
@@ -156,7 +157,7 @@ struct AdoptionPlan {
                 (
                     path,
                     CommandFailure(
-                        .input, "no local handshake can verify a key for upstream connections",
+                        .input, "no local handshake can verify a key for upstream connections", cause: .notApplicable,
                         remedy: "Follow manual-setup.md.")
                 ))
         }
@@ -167,6 +168,7 @@ struct AdoptionPlan {
         guard groups.allSatisfy({ $0.hasKeyFile && $0.chain.isSelfSigned && $0.serverNames.isEmpty }) else { return }
         throw CommandFailure(
             .refused, "its certificate is self-signed and its block has no host name, so its key needs no protection",
+            cause: .notApplicable,
             remedy: "To adopt it anyway, add --site \(groups[0].title.shellWord).")
     }
 

@@ -58,7 +58,7 @@ struct SiteFiles {
             lines.append(try point(pair.certificate, to: certificateFile, &item.site))
         }
         // An existing file may have a renewed certificate.
-        for (name, content) in new where !PrivateFile.exists(path(name)) { contents[path(name)] = content }
+        for (name, content) in new where isReplaceable(path(name), by: chain) { contents[path(name)] = content }
         let installed = item.isCombined && item.site.renewal == nil ? try? CertificateChain(file: path(keyFile)) : nil
         if item.followed != nil {
             contents[path(keyFile)] = new[keyFile]
@@ -69,6 +69,13 @@ struct SiteFiles {
         item.site.files = (item.site.files + new.keys.sorted()).unique
         pairs.append((path(keyFile), path(certificateFile)))
         return (lines.compactMap(\.self) + includeChallenges(of: item)).unique
+    }
+
+    /// Whether the file is missing, or lacks intermediates that a further block has brought.
+    private func isReplaceable(_ file: String, by chain: CertificateChain) -> Bool {
+        guard PrivateFile.exists(file) else { return true }
+        guard let old = try? CertificateChain(file: file) else { return false }
+        return old.leaf.der == chain.leaf.der && Set(old.der).isStrictSubset(of: chain.der)
     }
 
     private mutating func includeChallenges(of item: AdoptionPlan.Item) -> [String] {

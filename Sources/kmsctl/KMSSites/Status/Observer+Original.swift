@@ -27,7 +27,11 @@ extension Observer {
         let file = edit.source
         let chain: CertificateChain
         do {
-            chain = Replacement(of: nil, by: try self.chain(in: file), rules: host.rules).chain
+            // Blocks can have had one certificate in several files, such as cert.pem and fullchain.pem.
+            let own = try self.chain(in: file)
+            let all = site.originalEdits.map(\.source).unique.compactMap { try? self.chain(in: $0) }
+            let first = all.first { $0.leaf.der == own.leaf.der } ?? own
+            chain = Replacement(of: nil, by: try first.merging(all), rules: host.rules).chain
         } catch {
             return .unusable(CommandFailure(.data, CommandFailure(error).message, remedy: "Repair it, or delete it."))
         }

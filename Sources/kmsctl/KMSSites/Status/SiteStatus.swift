@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import KMSChains
 import KMSFleet
 
 /// The one judgement of a site. Sync acts on it, and status, check, doctor and the metrics report it.

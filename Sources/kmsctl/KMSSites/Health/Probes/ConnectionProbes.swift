@@ -51,7 +51,7 @@ extension MachineFacts {
         let peer = try Connection(slot).transport.peerCertificate(deadline: deadline)
         try add(certificates(peer.firstOfChain), as: .kmsCertificate(endpoint: endpoint))
         guard let top = certificates(peer.lastOfChain).first else { return }
-        let anchors = certificates(slot.tls.authorities).filter { [top.issuer, top.subject].contains($0.subject) }
+        let anchors = certificates(slot.tls.authorities).filter { top.namesIssuer($0) || $0.subject == top.subject }
         try add(anchors, as: .caCertificate(endpoint: endpoint))
         let isNeededIntermediate = peer.chainLength == 2 && !anchors.contains { $0.subject == top.subject }
         if isNeededIntermediate { try add([top], as: .caCertificate(endpoint: endpoint)) }

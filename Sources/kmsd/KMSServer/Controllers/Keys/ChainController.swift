@@ -47,11 +47,9 @@ struct ChainController {
             ChainMetadata.issuers(in: body.current?.custom_metadata)?.count ?? 0 <= Self.maxCertificates,
             let all = try? body.certificates.map({ try Certificate(der: Array($0), in: context) }), !all.isEmpty
         else { throw KMSError.badRequest("A chain must have 1 to \(Self.maxCertificates) X.509 certificates") }
-        let issuers = Set(all.filter { $0.issuer != $0.subject }.map(\.issuer))
-        let key = body.pub_key.map { PublicKey.normalized(Array($0), in: context) }
-        let leaf = all.first {
-            key == nil
-                ? !issuers.contains($0.subject) : PublicKey.normalized($0.subjectPublicKeyInfo, in: context) == key
+        var leaf = Certificate.leaf(among: all, in: context)
+        if let key = body.pub_key.map({ PublicKey.normalized(Array($0), in: context) }) {
+            leaf = all.first { PublicKey.normalized($0.subjectPublicKeyInfo, in: context) == key }
         }
         guard let leaf else { throw KMSError.badRequest("The certificate belongs to another key") }
         let current = [body.current?.custom_metadata, nil].lazy.compactMap {
