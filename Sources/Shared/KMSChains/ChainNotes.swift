@@ -78,9 +78,23 @@ extension CertificateChain {
         return earlier.contains { $0.der == der } ? earlier : [self] + earlier
     }
 
+    /// Records an earlier certificate of its key that no store has seen.
+    ///
+    /// - Returns: false if the notes have no room for it.
+    package mutating func addToHistory(_ earlier: CertificateChain) -> Bool {
+        var longer = self
+        longer.notes.history = (notes.history ?? []) + [[Data(earlier.leaf.der)]]
+        // The site's record can grow.
+        guard notes.history?.count ?? 0 < Self.maxHistory,
+            longer.notesText?.utf8.count ?? 0 < ChainMetadata.maxFieldBytes - 768
+        else { return false }
+        self = longer
+        return true
+    }
+
     /// Keeps the history in a store that has room for only one chain.
     package func overwriting(_ old: CertificateChain?) -> CertificateChain {
-        var (new, earlier) = (self, old?.history ?? [])
+        var (new, earlier) = (self, old?.history ?? history)
         if earlier.first?.der == der { earlier.removeFirst() }
         if !earlier.contains(where: { $0.der == der }) { earlier = Array(earlier.prefix(Self.maxHistory)) }
         new.notes.history = earlier.isEmpty ? nil : earlier.map { $0.der.map { Data($0) } }

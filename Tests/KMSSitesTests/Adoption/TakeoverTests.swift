@@ -51,7 +51,21 @@ struct TakeoverTests {
             try $0.write("0 0 * * * root certbot renew && service postfix reload", to: "/etc/crontab")
         },
         Case("would lose the setting must_staple") { try addSetting("must_staple = True", $0) },
-        Case("would lose the setting the installer apache") { try addSetting("installer = apache", $0) },
+        Case("would lose the setting must_staple = true in /etc/letsencrypt/cli.ini") {
+            try $0.write("must-staple", to: "/etc/letsencrypt/cli.ini")
+        },
+        Case("would lose the setting autorenew = False") { try addSetting("autorenew = False", $0) },
+        Case("would lose the setting of_a_later_certbot in") { try addSetting("of_a_later_certbot = secret", $0) },
+        Case("would lose the setting reuse_key") {
+            try addSetting("reuse_key = True", $0)
+            try $0.addRenewer()
+        },
+        Case("would lose the hook manual_auth_hook") {
+            try $0.replace(
+                "= nginx", by: "= manual\npref_challs = http-01,\nmanual_auth_hook = /opt/publish", in: renewalFile)
+            try $0.addRenewer()
+        },
+        Case("would lose the setting installer = apache") { try addSetting("installer = apache", $0) },
         Case("would lose its ACME account") { try addSetting("account = missing", $0) },
         Case("would lose new certificates for /etc/mail.conf") {
             try $0.write("cert = " + $0.path("a.crt"), to: "/etc/mail.conf")
@@ -66,7 +80,41 @@ struct TakeoverTests {
         admin.expect(try admin.text(of: admin.adoption()), has: "Take over from certbot")
     }
 
+    @Test func aServerThatRenewsByItselfKeepsAReusedKey() throws {
+        try Self.addSetting("reuse_key = True\nkey_type = ecdsa\nmust_staple = False", admin)
+        admin.expect(try admin.text(of: admin.adoption()), has: "Take over from certbot")
+    }
+
+    @Test func theReasonOfASkipShowsWithoutAServerFile() throws {
+        try Self.addSetting("must_staple = True", admin)
+        try admin.addRenewer()
+        admin.hasImportCredential = false
+        admin.expectRefusal("would lose the setting must_staple") { try admin.adoption() }
+    }
+
+    @Test func anEarlierCertificateOfAReusedKeyIsRecorded() throws {
+        let earlier = try admin.issue(["a.test"], for: admin.key())
+        try admin.write(earlier, to: "/etc/letsencrypt/archive/a/cert1.pem")
+        try admin.write(
+            admin.issue(["a.test"], for: SimulatedOperator.newKey()), to: "/etc/letsencrypt/archive/a/cert2.pem")
+        try Self.addSetting("archive_dir = " + admin.path("/etc/letsencrypt/archive/a"), admin)
+        try admin.addRenewer()
+        try admin.adopt()
+        #expect(admin.group.chains["a-test"]?.history.dropFirst().map(\.serial) == [earlier.serial])
+    }
+
+    @Test func aSkippedSiteIsAFailureUnlessItIsExcepted() throws {
+        try Self.addSetting("must_staple = True", admin)
+        try admin.addSite("b")
+        #expect(try admin.adoption().report.omission?.message == "a.test is skipped")
+        admin.options.exceptions = ["a.test"]
+        #expect(try admin.adoption().report.omission == nil)
+    }
+
     static let obstacles: [Case] = [
+        Case("its renewal needs another challenge than HTTP") {
+            try $0.replace("= nginx", by: "= manual\npref_challs = dns-01,", in: renewalFile)
+        },
         Case("/etc/cron.d/order would start certbot for it, and order a certificate at every run") {
             try $0.write("0 0 * * * root certbot certonly -d a.test", to: "/etc/cron.d/order")
         },

@@ -107,6 +107,10 @@ package final class Adoption: SiteChange {
                 case .existing(let key): (key.name ?? item.site.key, false)
                 case .new(let name): (name, true)
                 }
+            if item.renewal.record != nil, let obstacle = try access.signing.get().obstacle(toStoring: item.chain) {
+                guard !item.renewal.isByRenewer else { throw obstacle }
+                item.renewal.details.append("Other servers cannot follow this site. \(obstacle.sentence)")
+            }
             var copy = item
             let edits = try files.add(&copy, reference: "", rules: rules)
             let resumes = !item.members.contains { SessionResumption.isOff(in: $0.use.block, of: nginx.configuration) }
@@ -341,6 +345,12 @@ package final class Adoption: SiteChange {
             guard let record = item.renewal.record, let key = item.key else { return }
             var chain = Replacement(of: nil, by: item.chain, rules: rules).chain
             if item.renewal.staysWithOtherClient { chain.notes.isSnapshot = true }
+            // After a theft, these must be revoked too.
+            for earlier in item.renewal.clients.flatMap({ $0.earlierCertificates(than: chain, now: rules.now) })
+            where !chain.addToHistory(earlier) {
+                Output.note(
+                    "warning: after a theft of the key of \(item.title), ask the CA to revoke \(earlier.summary)")
+            }
             do {
                 try stored.add(chain, record: record, to: key)
             } catch let failure as CommandFailure where !item.renewal.isByRenewer {

@@ -14,17 +14,15 @@ struct Neighbors {
     private let users: FileUsers
     private let configuration: NginxConfiguration
 
-    /// - Parameters:
-    ///   - adopted: those of the groups that this run adopts.
-    ///   - takesOver: false saves the search of /etc.
-    init(_ nginx: LocalNginx, _ groups: [CertificateGroup], adopted: [CertificateGroup], takesOver: Bool) {
+    /// - Parameter adopted: those of the groups that this run adopts.
+    init(_ nginx: LocalNginx, _ groups: [CertificateGroup], adopted: [CertificateGroup]) {
         configuration = nginx.configuration
         let directives = Set(groups.flatMap(\.members).flatMap { [$0.use.directive, $0.pair.certificate] })
         let files = directives.map { nginx.configuration.resolve($0.value) }
         let jobs = ScheduledJob.all(root: nginx.searchRoot)
         let clients = OtherACMEClient.find(near: files, root: nginx.searchRoot, jobs: jobs)
         let own = groups.flatMap { clients[$0.chain.publicKeyInfo] ?? [] }
-        let searched = takesOver ? own.flatMap(\.paths) + files.filter { !nginx.owns($0) } : []
+        let searched = own.flatMap(\.paths) + files.filter { !nginx.owns($0) }
         users = FileUsers(nginx, of: searched, except: directives, ignoring: own.flatMap(\.directories).unique)
         self.jobs = jobs.filter(\.orders)
         self.clients = clients
@@ -37,9 +35,10 @@ struct Neighbors {
 
     func clients(of group: CertificateGroup) -> [OtherACMEClient] { clients[group.chain.publicKeyInfo] ?? [] }
 
-    /// The configuration files of other programs that appear to use the group's certificate.
+    /// The configuration files of other programs that appear to use the group's certificate or key.
     func users(of group: CertificateGroup) -> [String] {
-        let files = group.members.map { configuration.resolve($0.pair.certificate.value) }
+        let files = group.members.flatMap { [$0.pair.certificate.value, $0.use.directive.value] }.map(
+            configuration.resolve)
         return (clients(of: group).flatMap(\.paths) + files).flatMap(users.users).unique
     }
 

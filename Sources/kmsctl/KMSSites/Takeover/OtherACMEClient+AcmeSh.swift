@@ -6,6 +6,17 @@ import KMSNginx
 import KMSSupport
 
 extension OtherACMEClient {
+    /// How the settings begin that this file reads, that belong to a hook, or that only record the last order.
+    private static var acmeShSettings: [String] {
+        [
+            "Le_Domain", "Le_Alt", "Le_API", "Le_Keylength", "Le_Preferred_Chain", "Le_Certificate_Profile",
+            "Le_Webroot",
+            "Le_HTTPPort", "Le_TLSPort", "Le_LocalAddress", "Le_DNSSleep", "Le_Real", "Le_PreHook", "Le_RenewHook",
+            "Le_ReloadCmd", "Le_PostHook", "Le_Deploy", "SAVED_", "Le_Link", "Le_OrderFinalize", "Le_Vlist",
+            "Le_CertCreateTime", "Le_NextRenewTime", "Le_InstallCertSuccessTime",
+        ]
+    }
+
     static func isAcmeShHome(_ directory: String) -> Bool { owner(of: directory + "/account.conf") != nil }
 
     /// A client for each certificate of one of acme.sh's homes.
@@ -34,7 +45,8 @@ extension OtherACMEClient {
             client.hooks = hooks(["Le_PreHook", "Le_RenewHook", "Le_ReloadCmd", "Le_PostHook"], in: values, of: file)
             client.hooks += values["Le_DeployHook"].map { [Hook(plugin: $0, place: "Le_DeployHook in \(file)")] } ?? []
             client.hooks += sharedHooks
-            if values["Le_OCSP_Staple"] != nil { client.unsupportedSettings.append("Le_OCSP_Staple") }
+            let unknown = values.keys.filter { name in !acmeShSettings.contains(where: name.hasPrefix) }
+            client.unsupportedSettings = unknown.sorted().map { "\($0) in \(file)" }
             return client
         }
     }

@@ -5,6 +5,7 @@ import KMSAdmin
 import KMSChains
 import KMSNginx
 import KMSSupport
+import OpenSSLCrypto
 
 /// certbot, acme.sh or lego, as the client that renews one certificate.
 struct OtherACMEClient {
@@ -25,6 +26,8 @@ struct OtherACMEClient {
     let keyFile: String
     /// Its copies of key and certificate, and those that it installs.
     let paths: [String]
+    /// The pattern of the files with its earlier certificates.
+    var archive: String?
     var server: String?
     var accountKeyFile: String?
     var preferences: OrderPreferences = OrderPreferences()
@@ -36,8 +39,12 @@ struct OtherACMEClient {
     private(set) var expiry: Int64 = 0
     /// Everything that runs with a renewal.
     var hooks: [Hook] = []
-    /// Its settings that kmsctl does not have, each as a noun phrase.
+    /// Its settings that kmsctl does not have or does not know, each with its file. Their values can be secrets.
     var unsupportedSettings: [String] = []
+    /// Whether it was told to keep the key, as for a TLSA record or an app's pin.
+    var keepsKey: Bool = false
+    /// Whether its timer renews the certificate.
+    var isAutomatic: Bool = true
     /// Why kmsctl cannot take over.
     var obstacle: CommandFailure?
 
@@ -68,6 +75,14 @@ struct OtherACMEClient {
             for key in Set(keys) where client.isEntitled(to: key) { found[key, default: []].append(client) }
         }
         return found
+    }
+
+    /// Its other certificates for this key that are still valid, the latest first.
+    func earlierCertificates(than chain: CertificateChain, now: Int64) -> [CertificateChain] {
+        (archive.map(NginxConfiguration.expand) ?? []).filter { Self.owner(of: $0) != nil }
+            .compactMap { try? CertificateChain(file: $0) }
+            .filter { $0.publicKeyInfo == chain.publicKeyInfo && $0.leaf.der != chain.leaf.der && $0.expiry > now }
+            .sorted { $0.expiry > $1.expiry }
     }
 
     /// Whether its challenges reach it through NGINX. Its own server on that port, or its own edit of NGINX, bypasses that.
@@ -130,9 +145,11 @@ struct OtherACMEClient {
     }
 
     /// certbot and acme.sh write `name = value` lines, with optional quotes.
-    static func settings(in file: String) -> [String: String] {
+    static func settings(in file: String) -> [String: String] { settings(inLines: lines(of: file)) }
+
+    static func settings(inLines lines: some Sequence<String>) -> [String: String] {
         var values: [String: String] = [:]
-        for line in lines(of: file) where !line.hasPrefix("#") {
+        for line in lines where !line.hasPrefix("#") {
             let parts = line.split(separator: "=", maxSplits: 1).map {
                 String($0).shellWords?.joined(separator: " ") ?? String($0)
             }

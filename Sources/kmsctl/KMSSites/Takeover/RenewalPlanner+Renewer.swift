@@ -54,11 +54,6 @@ extension RenewalPlanner {
                 .refused, "another certificate has the same key, and the KMS stores one chain for a key",
                 remedy: "Give each certificate its own key first.")
         }
-        guard stored.canAdd else {
-            throw CommandFailure(
-                .refused, "this credential cannot store its chain for the renewer",
-                remedy: "Specify a new file from `kmsctl server add`.")
-        }
         let ownOptions = try LegoOptions(current?.legoOptions ?? [])
         let needsDNS = needsOtherChallenge(group, client) || ownOptions.provider != nil
         guard renewer.usesDNS || !needsDNS else {

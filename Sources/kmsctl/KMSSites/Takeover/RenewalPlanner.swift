@@ -50,8 +50,7 @@ struct RenewalPlanner {
         self.stored = stored
         challenge = HTTPChallenge(nginx)
         configuration = nginx.configuration
-        let takesOver = options.email != nil || options.chainURL != nil || stored.renewer != nil
-        neighbors = Neighbors(nginx, groups, adopted: adopted, takesOver: takesOver)
+        neighbors = Neighbors(nginx, groups, adopted: adopted)
     }
 
     /// - Parameter entry: that of an earlier adoption.
@@ -85,6 +84,12 @@ struct RenewalPlanner {
             plan.details.append("Renew \(group.chain.names.text) at \(renewal.server).")
         } else {
             try checkWithoutRenewal(group, found.first, &plan)
+            if group.hasKeyFile, !plan.staysWithOtherClient, case let users = neighbors.users(of: group), !users.isEmpty
+            {
+                plan.details.append(
+                    "Warning: \(FileUsers.clause(users)) its files, which get no certificate that you import into the KMS."
+                )
+            }
             // Another server may renew a certificate that was adopted before.
             if group.needsReference || !group.chain.seemsToRenewAutomatically { plan.record = SiteRecord(.manual) }
             return plan
@@ -120,8 +125,17 @@ struct RenewalPlanner {
         if let renewer = stored.renewer {
             guard needsRenewer(group, found.first, current: current) else { return }
             if let obstacle = found.compactMap(\.obstacle).first { throw obstacle }
-            plan.record = try record(for: group, found.first, current: current, at: renewer)
-            plan.renewal = nil
+            var planned = plan
+            planned.record = try record(for: group, found.first, current: current, at: renewer)
+            planned.renewal = nil
+            guard stored.canAdd || stored.site(for: group) != nil else {
+                // A new server file would not help against these.
+                try takeOver(group, from: found, &planned)
+                throw CommandFailure(
+                    .refused, "this credential cannot store its chain for the renewer",
+                    remedy: "Specify a new file from `kmsctl server add`.")
+            }
+            plan = planned
         } else if let email = options.email, current == nil || !options.sites.isEmpty {
             // The options for a new site must not change those of the others.
             if let obstacle = found.compactMap(\.obstacle).first { throw obstacle }
@@ -145,7 +159,9 @@ struct RenewalPlanner {
     {
         guard group.hasKeyFile, client != nil || group.chain.seemsToRenewAutomatically else { return }
         let cause =
-            client.map { "\($0.name) renews it" }
+            client.map {
+                $0.isAutomatic ? "\($0.name) renews it" : "\($0.name) renews it on request (autorenew = False)"
+            }
             ?? "its certificate is short-lived or from an ACME CA, so a program probably renews it"
         guard !options.acceptsNoRenewal else {
             plan.staysWithOtherClient = true
@@ -242,7 +258,12 @@ struct RenewalPlanner {
             plan.details += try neighbors.checkJobs(of: client)
             plan.details.append("Take over from \(client.name): rename \(client.file).")
             if plan.renewal != nil, client.server == plan.renewal?.server { losses += inherit(from: client, &plan) }
-            losses += client.unsupportedSettings.map { "the setting \($0) in \(client.file)" }
+            losses += client.unsupportedSettings.map { "the setting \($0)" }
+            if client.keepsKey, mayReplaceKey(of: group, plan) {
+                losses.append(
+                    "the setting reuse_key of \(client.file), unless the renewer keeps imported keys (for only this site, accept the loss, and then run `kmsctl renewer setup --site NAME --imported-keys keep`)"
+                )
+            }
             for hook in client.hooks {
                 if hook.onlyControlsNginx {
                     plan.details.append("Sync reloads NGINX in place of the hook \(hook.description).")
@@ -258,12 +279,26 @@ struct RenewalPlanner {
         plan.clients = clients
         plan.details += losses.unique.map { "Lose \($0)." }
         guard !losses.isEmpty, !options.acceptsLoss else { return }
+        var remedy = "If nothing needs this, add --accept-loss."
+        if !known.isEmpty || !neighbors.users(of: group).isEmpty
+            || clients.flatMap(\.hooks).contains(where: { !$0.onlyControlsNginx })
+        {
+            remedy =
+                "Give other services a certificate of their own first, for other names or with DNS challenges: see nginx.md. "
+                + remedy
+        }
         throw CommandFailure(
             .refused,
             "a takeover from \(clients.first?.name ?? "its ACME client") would lose \(losses.unique.joined(separator: "; "))",
-            remedy:
-                "Give other services a certificate of their own first, for other names or with DNS challenges: see nginx.md. If nothing needs this, add --accept-loss."
-        )
+            remedy: remedy)
+    }
+
+    /// Only a renewer replaces a key by itself. Another machine can also have a different key already.
+    private func mayReplaceKey(of group: CertificateGroup, _ plan: RenewalPlan) -> Bool {
+        let site = plan.published ?? stored.site(for: group)
+        if let site, site.chain.publicKeyInfo != group.chain.publicKeyInfo { return true }
+        guard plan.isByRenewer, let renewer = stored.renewer else { return false }
+        return renewer.keyPolicy.choice(forKey: site?.key ?? "") != .keep
     }
 
     private var legoSupportsProfiles: Bool {
@@ -296,8 +331,6 @@ struct RenewalPlanner {
 }
 
 extension CertificateChain {
-    var isSelfSigned: Bool { leaf.subject == leaf.issuer }
-
     /// Whether a program probably replaces it. ACME CAs issue for at most 90 days, and some backdate a little.
     var seemsToRenewAutomatically: Bool {
         let isShortLived = validity.upperBound - validity.lowerBound <= 93 * 86_400
