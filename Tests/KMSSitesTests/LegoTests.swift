@@ -42,7 +42,7 @@ struct LegoTests {
             "LEGO_TEST_STATUS": "\(status)", "FORTANIX_API_KEY": "a", "KMSCTL_PASSWORD": "a", "VAULT_TOKEN": "a",
             "AWS_SECRET_ACCESS_KEY": "a", "ZONE_TOKEN": "a",
         ]
-        let words = ["--server", "https://ca.test/dir", "--email", "a@example.com"] + (options.shellWords ?? [])
+        let words = ["--server", "https://127.0.0.1:1/dir", "--email", "a@example.com"] + (options.shellWords ?? [])
         return ACMESettings(options: try LegoOptions(words, variables: variables), stateDirectory: folder.path).lego
     }
 
@@ -65,7 +65,7 @@ struct LegoTests {
         let secrets = ["AWS_SECRET_ACCESS_KEY", "FORTANIX_API_KEY", "KMSCTL_PASSWORD", "VAULT_TOKEN", "ZONE_TOKEN"]
         #expect(secrets.filter { environment.contains($0 + "=") } == inherited)
         let directory = folder.path + "/kmsctl-renew/scratch"
-        let account = "--server https://ca.test/dir --email a@example.com"
+        let account = "--server https://127.0.0.1:1/dir --email a@example.com"
         #expect(
             try recorded("arguments")
                 == "--path \(directory) --csr \(directory)/request.csr \(account) \(options) --cert.timeout=300 run\n")
@@ -80,7 +80,9 @@ struct LegoTests {
     @Test func theOutputDecidesTheResult() throws {
         let error = "urn:ietf:params:acme:error:"
         #expect(try order(with: lego(prints: "authorization already valid; skipping challenge")) == .reused)
-        #expect(failureMessage { try order(with: lego(status: 1)) }.hasPrefix("lego exited with status 1"))
+        #expect(
+            failureMessage { try order(with: lego(status: 1)) }.hasPrefix(
+                "the CA at https://127.0.0.1:1/dir does not respond"))
         #expect(
             failureMessage { try order(with: lego(prints: error + "dns :: no record", status: 1)) }.hasPrefix(
                 "the CA reports dns: no record"))

@@ -47,6 +47,10 @@ final class RenewalTests: ACMEClient {
         Issue.record("a renewal revokes nothing")
     }
 
+    func revoke(_ chain: CertificateChain, signedBy sign: ([UInt8], SigningAlgorithm) throws -> [UInt8]) throws {
+        throw CommandFailure(.issuance, "this CA revokes nothing")
+    }
+
     func advice(on chain: CertificateChain?) -> RenewalAdvice {
         let start = chain?.validity.lowerBound ?? 0
         let suggested = window.map { start + lifetime * $0.lowerBound / 100...start + lifetime * $0.upperBound / 100 }
@@ -58,11 +62,14 @@ final class RenewalTests: ACMEClient {
         orders.append(clock.time.seconds)
         guard fault != .refusesOrders else { throw CommandFailure(.issuance, "refused") }
         let key = try #require(kms.versions.last)
-        let certificate =
+        var certificate =
             try issue?(key)
             ?? key.certificate(
                 from: clock.time, names: fault == .wrongName ? ["other.test"] : names.map(\.text), lifetime: lifetime,
                 by: fault == .untrusted ? nil : ca)
+        if directory.hasSuffix("scratch"), issue == nil, fault != .untrusted {
+            certificate = try ca.reissue(certificate, for: request)
+        }
         try PrivateFile.makeFolder(of: directory + "/certificates/.")
         try Data(certificate.pem()).write(to: URL(filePath: directory + "/certificates/issued.crt"))
         return .complete

@@ -33,6 +33,8 @@ final class SimulatedRenewer: ACMEClient {
     var validation = Validation.complete
     /// Whether the CA refuses to revoke certificates that this account has not ordered.
     var revokesOnlyOwn = false
+    /// Whether it accepts a revocation that the certificate's key has signed.
+    var acceptsOwnKey = false
     /// Called before and after each request to the CA.
     var onRequest: () throws -> Void = {}
     private(set) var issued: [Certificate] = []
@@ -127,10 +129,45 @@ final class SimulatedRenewer: ACMEClient {
         try onRequest()
     }
 
+    func revoke(_ chain: CertificateChain, signedBy sign: ([UInt8], SigningAlgorithm) throws -> [UInt8]) throws {
+        try onRequest()
+        guard isCAUp, acceptsOwnKey else { throw CommandFailure(.issuance, "the CA responds: unauthorized") }
+        try PublicKey(subjectPublicKeyInfo: chain.publicKeyInfo, in: TestContext.get())
+            .signature(of: chain.leaf.der, .ecdsa(.sha256), by: sign)
+        revoked.insert(chain.serial)
+        try onRequest()
+    }
+
     /// The SubjectPublicKeyInfo of a P-256 key has 91 bytes, and always the same start.
-    private static func publicKey(in request: String) throws -> [UInt8] {
+    static func publicKey(in request: String) throws -> [UInt8] {
         let der = try #require(Data(base64Encoded: request.split(separator: "\n").dropFirst().dropLast().joined()))
         let start = try #require(der.firstRange(of: [0x30, 0x59, 0x30, 0x13])).lowerBound
         return Array(der[start...].prefix(91))
+    }
+}
+
+extension SiteRotation {
+    /// The steps of `site rotate --compromised`, without a wait. Returns the CSR, if there is one.
+    func replaceCompromised(resumes: Bool, isForced: Bool = false) throws -> String? {
+        try declareTheft(resumes: resumes)
+        if let request = try replaceStolenKey() { return request }
+        try revokeStolenKey(after: SiteWait(seconds: 0, isForced: isForced))
+        return nil
+    }
+}
+
+extension TestCA {
+    /// The same certificate for the key of a CSR, which a test order does not take from the KMS.
+    func reissue(_ model: Certificate, for request: String) throws -> Certificate {
+        let context = try TestContext.get()
+        let publicKey = try SimulatedRenewer.publicKey(in: request)
+        let chain = try CertificateChain(model, candidates: [])
+        return try CertificateDraft(
+            serialNumber: CertificateDraft.serialNumber(bytes: 8, in: context),
+            subject: NameAttribute.all(of: model.subject) ?? [],
+            notBefore: chain.validity.lowerBound, notAfter: chain.expiry,
+            publicKey: PublicKey(subjectPublicKeyInfo: publicKey, in: context),
+            extensions: [.isNoAuthority, .alternativeNames(chain.names)]
+        ).signed(by: key, .sha256, issuer: certificate, in: context)
     }
 }

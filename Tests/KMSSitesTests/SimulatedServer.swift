@@ -303,11 +303,17 @@ extension SimulatedServer: ACMEClient {
         }
         orders += 1
         try PrivateFile.makeFolder(of: directory + "/certificates/.")
-        try Data(issue(for: names).pem()).write(to: URL(filePath: directory + "/certificates/issued.crt"))
+        var certificate = try issue(for: names).leaf
+        if directory.hasSuffix("scratch") { certificate = try ca.reissue(certificate, for: request) }
+        try Data(certificate.pem()).write(to: URL(filePath: directory + "/certificates/issued.crt"))
         return .complete
     }
 
     func revoke(_ chain: CertificateChain, reason: Int, in directory: String) throws {
+        throw CommandFailure(.issuance, "this CA revokes nothing")
+    }
+
+    func revoke(_ chain: CertificateChain, signedBy sign: ([UInt8], SigningAlgorithm) throws -> [UInt8]) throws {
         throw CommandFailure(.issuance, "this CA revokes nothing")
     }
 

@@ -93,6 +93,30 @@ struct SiteCommandTests {
         #expect(web.kms.revokedVersions == [0, 1] && web.kms.versions.count == 3)
     }
 
+    @Test func theKeyRevokesAnotherAccountsCertificateBeforeItStops() throws {
+        renewer.revokesOnlyOwn = true
+        renewer.acceptsOwnKey = true
+        #expect(try replaceCompromised(isForced: true) == [old.serial])
+        #expect(renewer.revoked == [old.serial] && web.kms.revokedVersions == [0])
+    }
+
+    @Test func aTheftAlsoEndsACertificateThatWasNeverStored() throws {
+        web.kms.importedVersions = []
+        let job = try renewer.renewer().job(forKey: "www", #require(web.kms.stored))
+        _ = try job.test()
+        #expect(renewer.orders.map(\.publicKey) != [old.publicKeyInfo])
+        var options = Renewal.Options()
+        options.isForced = true
+        renewer.onRequest = { [web, renewer] in
+            if renewer.issued.count == 2 { web.kms.isDenied = { operation, _ in operation == .store } }
+        }
+        #expect(throws: CommandFailure.self) { try Renewal(job, options).run() }
+        renewer.onRequest = {}
+        web.kms.isDenied = { _, _ in false }
+        let unstored = try CertificateChain(#require(renewer.issued.last), candidates: [])
+        #expect(try Set(replaceCompromised(isForced: true)) == [old.serial, unstored.serial])
+    }
+
     @Test func aBoughtCertificatesKeyIsNotRevokedBeforeItsSuccessorIsStored() throws {
         web.kms.stored?.notes.site = SiteRecord(.manual)
         let request = try rotation(isForced: true).replaceCompromised(resumes: false)

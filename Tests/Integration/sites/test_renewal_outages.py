@@ -12,7 +12,7 @@ def test_the_site_survives_outages_of_the_ca_and_the_kms(fleet):
     old = fleet.follow()
     with fleet.traffic():
         fleet.to_ca.is_cut = True
-        assert "lego exited with status 1" in fleet.renew("--force", "--new-key", code=6)
+        assert "does not respond" in fleet.renew("--force", "--new-key", code=6)
         pending = fleet.admin.public_key(fleet.key)
         fleet.renew("--new-key", code=6)
         assert metrics(fleet.metrics)["kms_renewal_success"] == 0

@@ -23,6 +23,12 @@ package struct KeyHistory {
     /// Parses the readable chains of all versions, in any order and with duplicates.
     package let chains: () throws -> [CertificateChain]
 
+    /// How many earlier versions Transit hides, because they are below its `min_decryption_version`.
+    package var hiddenCount: Int {
+        guard ending == .immediate, let number = versions.first?.keyID.text.split(separator: "/").last else { return 0 }
+        return max(1, Int(number) ?? 1) - 1
+    }
+
     package init(versions: [Sobject], ending: Ending, chains: @escaping () throws -> [CertificateChain]) {
         self.versions = versions
         self.ending = ending
@@ -69,6 +75,7 @@ extension AdminClient {
             let own = certificates[Self.certificateName(ofKey: name)] ?? []
             histories[name] = KeyHistory(versions: beyondGaps + linked, ending: .scheduled) {
                 try own.filter { $0.state != .destroyed }.map(self.withValue).compactMap { try? self.chain(in: $0) }
+                    .flatMap(\.history)
             }
         }
         return histories

@@ -2,6 +2,7 @@
 import CommandSupport
 import KMSAdmin
 import KMSClient
+import KMSFleet
 import KMSNginx
 
 /// Adds this machine's renewers to the facts of `IdentityRule`, and connects as the identity that it picks.
@@ -38,10 +39,10 @@ package struct CommandAccess {
 
     /// Reads stored sites with the command's own credential, or else with the renewers that take its place.
     ///
-    /// - Parameter asRenewers: gets at least one renewer, and the reason why the command has no other credential.
+    /// - Parameter asRenewers: gets at least one renewer.
     package func onSites<Value>(
         _ effect: Need.Effect, group: String?, own: (SharedSession) throws -> Value,
-        asRenewers: ([Renewer], CommandFailure) throws -> Value
+        asRenewers: ([Renewer]) throws -> Value
     ) throws -> Value {
         let need = Need.sites(effect, group: group)
         let candidates = renewers.filter { group == nil || $0.settings.group == group }
@@ -50,7 +51,7 @@ package struct CommandAccess {
         if !candidates.isEmpty || !damage.isEmpty { facts.renewer = ofSlot.isEmpty ? .ofOtherGroup : .ofSlot }
         if IdentityRule.identity(for: need, facts) == .renewer {
             note("acting as this machine's renewer, because its web server can only sign")
-            return try asRenewers(ofSlot, .notLoggedIn("this web server can only sign"))
+            return try asRenewers(ofSlot)
         }
         do {
             return try own(SharedSession { [options] in try options.connect(for: need) })
@@ -63,8 +64,36 @@ package struct CommandAccess {
             if let address = options.endpointVariable, !first.settings.connection.sharesEndpoint(with: [address]) {
                 note("acting as the renewer at \(first.slot?.endpoints.first ?? ""), without a login at \(address)")
             }
-            return try asRenewers(candidates, failure)
+            return try asRenewers(candidates)
         }
+    }
+
+    /// Those of these renewers whose groups have the site. One that cannot ask its KMS does not hold up the others.
+    ///
+    /// - Throws: if none has it.
+    package static func renewers(withSite name: String, among renewers: [Renewer]) throws -> [Renewer] {
+        guard renewers.count > 1 else { return renewers }
+        let answers = try each(of: renewers) {
+            try (renewer: $0, sites: GroupContents($0.session.get()).sites(named: name))
+        }
+        let found = answers.filter { !$0.sites.isEmpty }.map(\.renewer)
+        guard found.isEmpty else { return found }
+        let groups = Output.firstFew(answers.map(\.renewer.settings.group))
+        throw CommandFailure(
+            .notFound, "there is no site \"\(name)\" in the groups \(groups)",
+            remedy: "See `kmsctl site list`. For a new site, choose its group with --group.")
+    }
+
+    /// The results of the renewers that work, with a warning for each other one. It fails if none works.
+    private static func each<Value>(of renewers: [Renewer], _ body: (Renewer) throws -> Value) throws -> [Value] {
+        let results = renewers.map { renewer in Result { try body(renewer) } }
+        let values = results.compactMap { try? $0.get() }
+        if values.isEmpty { _ = try results.first?.get() }
+        for case (let renewer, .failure(let error)) in zip(renewers, results) {
+            Output.noteOnce(
+                "warning: the group \(renewer.settings.group) is left out. \(CommandFailure(error).sentence)")
+        }
+        return values
     }
 
     private func renewersOfSlot(among candidates: [Renewer], _ need: Need) throws -> [Renewer] {

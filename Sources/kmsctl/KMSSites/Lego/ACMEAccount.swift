@@ -21,35 +21,32 @@ package struct ACMEAccount {
     package let id: String
     private let key: PrivateKey
 
-    /// The curves with which lego can sign.
-    private static let curves: [String: EllipticCurve] = ["P-256": .nistP256, "P-384": .nistP384]
-
     /// - Parameter path: a JWK, as certbot writes it, or PEM, as acme.sh does.
     init(keyFile path: String) throws {
         let context = try ToolContext.get()
         var bytes = try InputFile.read(path, what: "the ACME account key").bytes
         let text = PlainText.utf8(Secret(copying: &bytes))
-        guard let key = try? Self.key(in: text, context), let members = try Self.publicMembers(of: key) else {
+        guard let key = try? Self.key(in: text, context), let id = try Self.thumbprint(of: key) else {
             throw CommandFailure(
                 .input, "\(path) is not an unencrypted RSA, P-256 or P-384 key in JWK or PEM format",
                 remedy: "Restore the ACME account key from a backup.")
         }
-        try self.init(key, members: members)
+        self.init(key, id: id)
     }
 
     /// Generates the P-256 key of a new account in a state directory.
     package static func generate(inState directory: String) throws -> ACMEAccount {
         let key: PrivateKey = try PrivateKey.generateEC(.nistP256, in: ToolContext.get())
-        let account: ACMEAccount = try ACMEAccount(key, members: publicMembers(of: key) ?? "")
+        let account: ACMEAccount = try ACMEAccount(key, id: thumbprint(of: key) ?? "")
         let file: String = LegoAccounts(state: directory).importedKey(account.id)
         try PrivateFile.makeFolder(of: file)
         try account.writeKey(to: file)
         return account
     }
 
-    private init(_ key: PrivateKey, members: String) throws {
+    private init(_ key: PrivateKey, id: String) {
         self.key = key
-        id = Base64URL.text(try Digest.hash(Array(members.utf8), .sha256, in: key.context))
+        self.id = id
     }
 
     /// Saves the key in the state directory. A renewal uses it if `inherited.account` is this `id`.
@@ -77,7 +74,7 @@ package struct ACMEAccount {
             return try KeyFile(text, in: context).privateKeys.first?.privateKey(in: context)
         }
         guard let secret = number(jwk.d) else { return nil }
-        if jwk.kty == "EC", let curve = curves[jwk.crv ?? ""] {
+        if jwk.kty == "EC", let curve = JSONWebKey.curves[jwk.crv ?? ""] {
             return try PrivateKey(.ec(curve: curve, scalar: secret), in: context)
         }
         guard jwk.kty == "RSA", let modulus = number(jwk.n), let exponent = number(jwk.e), let prime = number(jwk.p)
@@ -93,17 +90,9 @@ package struct ACMEAccount {
         return Secret(copying: &bytes)
     }
 
-    /// The JSON that the thumbprint hashes; nil for a key that lego cannot use.
-    private static func publicMembers(of key: PrivateKey) throws -> String? {
-        switch try PublicKey(subjectPublicKeyInfo: key.subjectPublicKeyInfo(), in: key.context).components() {
-        case .rsa(let modulus, let exponent):
-            return #"{"e":"\#(Base64URL.text(exponent))","kty":"RSA","n":"\#(Base64URL.text(modulus))"}"#
-        case .ec(_, let point):
-            guard let name = curves.first(where: { $0.value == key.kind.curve })?.key else { return nil }
-            let x = Base64URL.text(Array(point.dropFirst().prefix(point.count / 2)))
-            let y = Base64URL.text(Array(point.suffix(point.count / 2)))
-            return #"{"crv":"\#(name)","kty":"EC","x":"\#(x)","y":"\#(y)"}"#
-        case .seeded: return nil
-        }
+    /// Returns nil for a key that lego cannot use.
+    private static func thumbprint(of key: PrivateKey) throws -> String? {
+        try JSONWebKey(PublicKey(subjectPublicKeyInfo: key.subjectPublicKeyInfo(), in: key.context))?
+            .thumbprint(in: key.context)
     }
 }

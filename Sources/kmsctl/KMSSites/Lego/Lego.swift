@@ -42,14 +42,25 @@ package final class Lego: ACMEClient {
         options.words + (options.requiresImportedAccount ? [options.importedAccount ?? ""] : [])
     }
 
-    package func advice(on chain: CertificateChain?) -> RenewalAdvice {
+    package func advice(on chain: CertificateChain?) -> RenewalAdvice { RenewalAdvice(from: connection, chain: chain) }
+
+    package func revoke(_ chain: CertificateChain, signedBy sign: ([UInt8], SigningAlgorithm) throws -> [UInt8]) throws
+    {
+        do {
+            try connection.revoke(chain, signedBy: sign)
+        } catch let error as TransportError {
+            throw CommandFailure(.issuance, error.message)
+        }
+    }
+
+    private var connection: CAConnection {
         // The same CAs that lego trusts.
         let files = options.variable("LEGO_CA_CERTIFICATES")?.split(separator: ":")
         var tls = TLSOptions(authorities: files?.flatMap { (try? KeyFileInput.authorities(String($0))) ?? [] })
         tls.addsSystemAuthorities = ["1", "t", "true"].contains(
             options.variable("LEGO_CA_SYSTEM_CERT_POOL")?.lowercased())
         tls.serverName = options.variable("LEGO_CA_SERVER_NAME")
-        return RenewalAdvice(directory: server, chain: chain, tls: tls, proxy: .fromEnvironment(options.variable))
+        return CAConnection(directory: server, tls: tls, proxy: .fromEnvironment(options.variable))
     }
 
     package func checkReady() throws {
@@ -91,7 +102,13 @@ package final class Lego: ACMEClient {
     /// lego 5.0 to 5.2 accept the option, and ignore it.
     private func deactivatesValidations(_ installed: (major: Int, minor: Int?)) throws -> Bool {
         guard let minor = installed.minor else {
-            return try capture("run", "--help").output.contains("--" + Self.deactivationOption)
+            let help = try capture("run", "--help")
+            if let failure = help.failure {
+                throw CommandFailure(
+                    .issuance, "`lego run --help` \(failure.reason): \(help.output.prefix { !$0.isNewline })",
+                    remedy: "Repair lego's installation.")
+            }
+            return help.output.contains("--" + Self.deactivationOption)
         }
         return installed.major == 5 ? minor >= 3 : installed.major == 4 && minor >= 5
     }
@@ -128,6 +145,13 @@ package final class Lego: ACMEClient {
             outcome = try run(in: directory, registers: true, arguments: arguments)
         }
         guard outcome.failure != nil else { return outcome.log.validation }
+        if outcome.log.problem == nil, outcome.log.refusedWait == nil, let outage = advice(on: nil).outage {
+            outcome.log.showWithheld()
+            let name = names.first?.text.shellWord ?? "NAME"
+            throw CommandFailure(
+                .issuance, "the CA at \(server) does not respond (\(outage)); the stored certificate is unchanged",
+                remedy: "If that CA has closed, move the site with `kmsctl site add \(name) --acme-server URL`.")
+        }
         let hasAddress = names.contains { if case .address = $0 { true } else { false } }
         let failure = try failure(
             of: outcome, names: names.map(\.text), result: "the stored certificate is unchanged",

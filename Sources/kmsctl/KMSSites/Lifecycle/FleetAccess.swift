@@ -33,18 +33,20 @@ package final class FleetAccess {
     ///   - site: selects the local renewer, if there are several and the command has no credential.
     ///   - group: does the same.
     package init(
-        for effect: Need.Effect, _ options: ConnectionOptions, state: String?, site: String, group: String? = nil
+        for effect: Need.Effect, _ options: ConnectionOptions, state: String?, site: String?, group: String? = nil
     ) throws {
         typealias View = (session: SharedSession, contents: GroupContents, isRenewer: Bool)
         access = try CommandAccess(options, state: state)
         mayServeSites = true
         (session, contents, actsAsRenewer) = try access.onSites(effect, group: group) { own -> View in
             (own, try GroupContents(own.get()), false)
-        } asRenewers: { renewers, failure in
-            let views = try renewers.map { View($0.session, try GroupContents($0.session.get()), true) }
-            let matches = views.count == 1 ? views : views.filter { !$0.contents.sites(named: site).isEmpty }
-            guard matches.count == 1, let view = matches.first else { throw failure }
-            return view
+        } asRenewers: { renewers in
+            let matches = try site.map { try CommandAccess.renewers(withSite: $0, among: renewers) } ?? renewers
+            guard matches.count == 1, let renewer = matches.first else {
+                throw CommandFailure(
+                    .input, "several of this machine's groups match", remedy: "Choose one with --group.")
+            }
+            return (renewer.session, try GroupContents(renewer.session.get()), true)
         }
     }
 
@@ -60,6 +62,12 @@ package final class FleetAccess {
     /// The certificates with this key or server name.
     package func sites(named name: String) throws -> [StoredSite] {
         try contents.sites(named: name).map(kms().corrected)
+    }
+
+    /// All sites of a group, which a renewer's credential selects by itself.
+    package func sites(ofGroup name: String) throws -> [StoredSite] {
+        let id = try actsAsRenewer ? nil : kms().id(ofGroup: name)
+        return try contents.sites.filter { id == nil || $0.groupID == id }.map(kms().corrected)
     }
 
     /// The group's other certificates with the site's main name, such as the RSA one beside an EC one.
@@ -118,12 +126,13 @@ package final class FleetAccess {
     /// The CSR for the site's next certificate.
     func signingRequest(for site: StoredSite) throws -> String {
         let kms: any KeyManager = try kms()
+        let chain = try chain(of: site)
         return try kms.signingRequest(
-            for: chain(of: site).siteNames.map { .init(text: $0) }, key: kms.signingKey(site.key))
+            for: chain.siteNames.map { .init(text: $0) }, key: kms.signingKey(site.key), replacing: chain)
     }
 
     /// The command that stores a certificate from a CA without ACME.
-    package func importCommand(for key: String) throws -> String {
-        "kmsctl cert import \((try kms().certificateName(ofKey: key) ?? key).shellWord) --file FILE --replace"
+    package static func importCommand(for key: String) -> String {
+        "kmsctl cert import --site \(key.shellWord) --file FILE"
     }
 }

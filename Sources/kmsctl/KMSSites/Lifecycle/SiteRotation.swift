@@ -92,39 +92,8 @@ package final class SiteRotation {
             == true
     }
 
-    /// Replaces every version that existed at the start, and revokes these with their certificates.
-    ///
-    /// - Returns: the CSR, if the procedure has to wait for a CA without ACME.
-    package func replaceCompromised(resumes: Bool) throws -> String? {
-        try confirm(resumes: resumes)
-        do {
-            return try finishTheft()
-        } catch var failure as CommandFailure where [.unreachable, .unauthenticated].contains(failure.code) {
-            let rest =
-                isManual ? "Repeat this command." : "The renewer continues, and so does a repeat of this command."
-            failure.remedy = [failure.remedy, "The stolen key may still sign.", rest].compactMap(\.self).joined(
-                separator: " ")
-            throw failure
-        }
-    }
-
-    private func finishTheft() throws -> String? {
-        try noteCopies()
-        if case .certify = try advance(), let newest = run.facts.versions.last {
-            guard !isManual else { return try fleet.signingRequest(for: site) }
-            try certify(newest.key)
-        }
-        if run.facts.stolen.contains(where: { !$0.key.isRevoked }) { fleet.syncThisMachine(for: site) }
-        try awaitRevocation()
-        chain = run.facts.site.chain
-        guard run.facts.revocations == nil, let first = run.facts.stolenCertificates.first else { return nil }
-        for other in run.facts.stolenCertificates.dropFirst() { Output.note(lackOfAccount(for: other).sentence) }
-        var failure = lackOfAccount(for: first)
-        failure.message = "the new certificate is stored and the old key is revoked, but \(failure.message)"
-        throw failure
-    }
-
-    private func confirm(resumes: Bool) throws {
+    /// Declares every version stolen that existed at the start. From then on, the renewer finishes the procedure.
+    package func declareTheft(resumes: Bool) throws {
         let facts = run.facts
         var last = facts.versions.count - 1
         // An attacker may have imported the newest key, so only a generated one counts as the replacement.
@@ -135,7 +104,60 @@ package final class SiteRotation {
         try run.confirmTheft(through: last)
     }
 
-    private func awaitRevocation() throws {
+    /// Gives the site a new key and certificate.
+    ///
+    /// - Returns: the CSR, if the procedure has to wait for a CA without ACME.
+    package func replaceStolenKey() throws -> String? {
+        try whileStolenKeySigns {
+            try noteCopies()
+            guard case .certify = try advance(), let newest = run.facts.versions.last else { return nil }
+            guard !isManual else { return try fleet.signingRequest(for: site) }
+            try certify(newest.key)
+            return nil
+        }
+    }
+
+    /// Revokes the stolen versions and their certificates, once the servers have left them.
+    package func revokeStolenKey(after wait: SiteWait) throws {
+        try whileStolenKeySigns { try finishTheft(after: wait) }
+    }
+
+    private func whileStolenKeySigns<Value>(_ step: () throws -> Value) throws -> Value {
+        do {
+            return try step()
+        } catch var failure as CommandFailure where [.unreachable, .unauthenticated].contains(failure.code) {
+            let rest =
+                isManual ? "Repeat this command." : "The renewer continues, and so does a repeat of this command."
+            failure.remedy = [failure.remedy, "The stolen key may still sign.", rest].compactMap(\.self).joined(
+                separator: " ")
+            throw failure
+        }
+    }
+
+    private func finishTheft(after wait: SiteWait) throws {
+        if run.facts.stolen.contains(where: { !$0.key.isRevoked }) { fleet.syncThisMachine(for: site) }
+        try awaitRevocation(wait)
+        chain = run.facts.site.chain
+        try refuseHiddenVersions()
+        guard run.facts.revocations == nil, let first = run.facts.stolenCertificates.first else { return }
+        for other in run.facts.stolenCertificates.dropFirst() { Output.note(lackOfAccount(for: other).sentence) }
+        var failure = lackOfAccount(for: first)
+        failure.message = "the new certificate is stored and the old key is revoked, but \(failure.message)"
+        throw failure
+    }
+
+    private func refuseHiddenVersions() throws {
+        let count = run.facts.hiddenCount
+        guard count > 0 else { return }
+        throw CommandFailure(
+            .refused,
+            "the new certificate is stored and the old key is revoked, but the KMS hides the versions of \"\(site.key)\" up to \(count), so their certificates are not revoked",
+            remedy:
+                "Unless they have expired, ask the CA to revoke them."
+        )
+    }
+
+    private func awaitRevocation(_ wait: SiteWait) throws {
         var need = RotationNeed.nothing
         let late = try wait.until {
             need = try advance()

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import KMSChains
+import KMSModel
 import OpenSSLCrypto
 
 /// How the CA has validated the names of an order.
@@ -31,4 +32,7 @@ package protocol ACMEClient {
 
     /// Returns once the CA has confirmed the revocation. `reason` is a code of RFC 5280, and `directory` is empty.
     func revoke(_ chain: CertificateChain, reason: Int, in directory: String) throws
+
+    /// The same for a compromised key, without an account. `sign` signs a digest with the certificate's key.
+    func revoke(_ chain: CertificateChain, signedBy sign: ([UInt8], SigningAlgorithm) throws -> [UInt8]) throws
 }

@@ -142,13 +142,9 @@ package final class Renewal {
             let key = try begin()
             if let failure = droppedNames { throw failure }
             try acme.checkReady()
-            var request = try withKMS { try CSR(for: options.names, key: key, $0) }
-            if try replacesImported(key) {
-                // Most CAs issue a real certificate for a test.
-                request = try request.forTemporaryKey()
-            } else {
-                try refuseCompromised(key)
-            }
+            if try !replacesImported(key) { try refuseCompromised(key) }
+            // Most CAs issue a real certificate for a test, so the site's key only shows that it signs a CSR.
+            let request = try withKMS { try CSR(for: options.names, key: key, $0) }.forTemporaryKey()
             var chain = try state.withScratchDirectory { try order(request, in: $0) }
             // A test gives up its validations only after its order.
             if validation == .reused { chain = try state.withScratchDirectory { try order(request, in: $0) } }
@@ -317,6 +313,7 @@ package final class Renewal {
         }
         try refuseCompromised(key)
         do {
+            try state.keepUnstored(at: rules.now)
             let directory = try state.emptied(state.orderDirectory)
             let request = try withKMS { try CSR(for: options.names, key: key, $0) }
             if !options.isForced { record.backoff.count(at: rules.now) }

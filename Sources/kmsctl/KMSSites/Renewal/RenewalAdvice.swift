@@ -26,23 +26,17 @@ package struct RenewalAdvice {
         (self.clockOffset, self.window) = (clockOffset, window)
     }
 
-    private struct Directory: Decodable {
-        struct Meta: Decodable { let caaIdentities: [String]? }
-        let renewalInfo: String?
-        let meta: Meta?
-    }
-
     private struct Information: Decodable {
         struct Window: Decodable { let start: String, end: String }
         let suggestedWindow: Window
     }
 
-    init(directory url: String, chain: CertificateChain?, tls: TLSOptions, proxy: ProxySettings) {
+    init(from ca: CAConnection, chain: CertificateChain?) {
         // lego 5 also takes the short name of a CA.
-        guard url.hasPrefix("https://") else { return }
+        guard ca.directory.hasPrefix("https://") else { return }
         let response: HTTPResponse
         do {
-            response = try Self.get(url, tls, proxy)
+            response = try ca.get(ca.directory)
         } catch let error as TransportError {
             outage = error.message
             isOutageTemporary = ![.tls, .refused].contains(error.kind)
@@ -53,10 +47,10 @@ package struct RenewalAdvice {
             return
         }
         clockOffset = response.serverTime.map { Int64($0) - Timestamp.now.seconds }
-        let directory = try? JSONDecoder().decode(Directory.self, from: Data(response.body))
+        let directory = try? JSONDecoder().decode(CAConnection.Directory.self, from: Data(response.body))
         caaIdentity = directory?.meta?.caaIdentities?.first
         guard let id = chain.flatMap(Self.identifier), let base = directory?.renewalInfo else { return }
-        window = try? Self.window(in: Self.get(base + (base.hasSuffix("/") ? "" : "/") + id, tls, proxy).body)
+        window = try? Self.window(in: ca.get(base + (base.hasSuffix("/") ? "" : "/") + id).body)
     }
 
     /// Section 4.1: the issuer's key identifier and the serial number, both in base64url.
@@ -72,22 +66,5 @@ package struct RenewalAdvice {
             let end = Timestamp(inAnyZone: window.end)?.seconds, start < end
         else { return nil }
         return start...end
-    }
-
-    private static func get(_ url: String, _ tls: TLSOptions, _ proxy: ProxySettings) throws -> HTTPResponse {
-        guard url.hasPrefix("https://") else { throw CommandFailure(.invalidResponse, "it is no HTTPS URL") }
-        let slash = url.dropFirst("https://".count).firstIndex(of: "/") ?? url.endIndex
-        var options = TransportOptions(endpoint: String(url[..<slash]))
-        (options.tls, options.maximumResponseBytes) = (tls, 64 << 10)
-        options.proxy = proxy
-        options.server = "the CA"
-        var request = HTTPRequest(.get, "/" + url[slash...].dropFirst(), isRepeatable: false)
-        request.isProbe = true
-        let response = try CurlTransport(options).perform(request, deadline: Deadline(milliseconds: 10_000))
-        guard response.status == 200 else {
-            let isBusy = response.status == 429 || response.status >= 500
-            throw CommandFailure(isBusy ? .temporary : .invalidResponse, "HTTP status \(response.status)")
-        }
-        return response
     }
 }

@@ -134,9 +134,29 @@ package struct RenewalJob {
             let options = failed.map { " --drop " + $0.shellWord }.joined()
             return
                 "If the site no longer needs \(Output.firstFew(failed)), remove that from server_name on each server, reload"
-                + " NGINX, and run `kmsctl site renew \(selector)\(options)`."
+                + " NGINX, run `kmsctl nginx sync` there, and then `kmsctl site renew \(selector)\(options)`."
         default:
             return nil
+        }
+    }
+
+    /// Has the certificate's own key sign its revocation, which tells the CA that the key is compromised.
+    ///
+    /// - Returns: false if the key no longer signs, or the CA has not confirmed it.
+    package func revokeWithOwnKey(_ chain: CertificateChain) -> Bool {
+        do {
+            return try connect().closing { kms in
+                guard let version = try kms.version(ofKey: key, for: chain), version.canSign else { return false }
+                try state.whileLocked {
+                    try state.markKeyCompromised(of: chain)
+                    try client(acme).revoke(chain) { try kms.sign($0, with: $1, key: version) }
+                    try state.markRevoked(chain)
+                }
+                return true
+            }
+        } catch {
+            Output.note("the key could not revoke serial \(chain.serial) by itself: \(CommandFailure(error).message)")
+            return false
         }
     }
 
@@ -160,8 +180,6 @@ package struct RenewalJob {
     }
 
     static func revocationRemedy(for chain: CertificateChain, ofKey key: String) -> String {
-        "Save it with `kmsctl cert export \(key.shellWord) --serial \(chain.serial) --output old.crt`. If certbot ordered it,"
-            + " run `certbot revoke --cert-path old.crt --reason keycompromise --no-delete-after-revoke` on \(chain.notes.site?.adoptedBy ?? "that machine")."
-            + " Otherwise ask its CA."
+        "Save it with `kmsctl cert export \(key.shellWord) --serial \(chain.serial) --output old.crt`, and ask its CA to revoke it."
     }
 }

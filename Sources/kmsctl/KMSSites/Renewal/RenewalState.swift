@@ -119,12 +119,30 @@ package struct RenewalState {
     }
 
     /// Deletes what the runs for this key have left.
-    func forget() throws { try [recordFile, orderDirectory].forEach(remove) }
+    func forget() throws { try [recordFile, orderDirectory, unstoredDirectory].forEach(remove) }
 
     // MARK: Orders
 
     /// It holds a certificate from its order until it is stored.
     var orderDirectory: String { "\(own)/\(site).order" }
+
+    private var unstoredDirectory: String { "\(own)/\(site).unstored" }
+
+    /// The certificates that the CA has issued and the KMS may lack, because they were refused or a run was interrupted.
+    var unstored: [CertificateChain] { [orderDirectory, unstoredDirectory].flatMap(chains) }
+
+    /// Saves the last order's certificate before the next order. Until it expires, a theft must revoke it.
+    func keepUnstored(at now: Int64) throws {
+        for chain in unstored {
+            let file = "\(unstoredDirectory)/certificates/\(chain.fingerprint).crt"
+            guard chain.expiry > now else {
+                try remove(file)
+                continue
+            }
+            try PrivateFile.makeFolder(of: file)
+            try PrivateFile.replace(file, with: chain.pem(), mode: 0o600)
+        }
+    }
 
     /// Runs `body` with an empty directory, and deletes that afterwards.
     package func withScratchDirectory<Result>(_ body: (String) throws -> Result) throws -> Result {

@@ -29,6 +29,8 @@ package struct RotationFacts {
     /// The oldest first.
     package private(set) var versions: [Version]
     let ending: KeyHistory.Ending
+    /// How many earlier versions the KMS hides, with their certificates.
+    let hiddenCount: Int
     /// In seconds since 1970.
     let now: Int64
     /// How many of the oldest versions are stolen. A theft always includes the earlier versions.
@@ -55,6 +57,7 @@ package struct RotationFacts {
         self.site = site
         self.now = now
         ending = history.ending
+        hiddenCount = history.hiddenCount
         versions = try history.versions.map { Version(key: $0, digest: try $0.publicKeyDigest()) }
         retires = site.record?.renewal == .renewer
         let declared = [theft, site.record?.compromise?.publicKey]
@@ -66,16 +69,18 @@ package struct RotationFacts {
             stolenCount = lastStolen + 1
             isConfirmed = digest == theft || state?.isConfirmedStolen(publicKey: digest) == true
         }
-        if stolenCount > 0 || replaced.contains(where: \.isUnretired) { try addCertificates(of: history) }
+        if stolenCount > 0 || replaced.contains(where: \.isUnretired) {
+            try addCertificates(history.chains() + (stolenCount > 0 ? state?.unstored ?? [] : []))
+        }
         guard let state else { return }
         revocations = Dictionary(stolenCertificates.map { ($0.fingerprint, state.revocation(of: $0)) }) { first, _ in
             first
         }
     }
 
-    private mutating func addCertificates(of history: KeyHistory) throws {
+    private mutating func addCertificates(_ known: [CertificateChain]) {
         var seen: Set<String> = []
-        let chains = try ([site.chain] + history.chains()).filter {
+        let chains = ([site.chain] + known).filter {
             !$0.isPlaceholder && seen.insert($0.fingerprint).inserted
         }
         let byKey = Dictionary(grouping: chains, by: \.publicKeyDigest)

@@ -58,7 +58,13 @@ final class RotationRun {
             // The renewer and a command can both be at this step.
             let need = try next(rereading: true)
             guard case .revoke(let keys, let certificates) = need else { return need }
-            try revoke(keys, certificates)
+            do {
+                try revoke(keys, certificates)
+            } catch {
+                // Status must see the steps that did succeed.
+                _ = try? next(rereading: true)
+                throw error
+            }
             return try next(rereading: true, for: .timer)
         case .retire(let due):
             for (version, time) in due { try connect().retire(version.key, at: time) }
@@ -105,6 +111,8 @@ final class RotationRun {
 
     /// Continues after a refusal, because every stopped version and every revoked certificate matters.
     private func revoke(_ keys: [Sobject], _ certificates: [CertificateChain]) throws {
+        // A key can revoke any account's certificate, but only while it signs. The accounts can still try afterwards.
+        let certificates = certificates.filter { !revokeWithOwnKey($0) }
         let targets = keys.map { KeyTarget(id: $0.keyID.text, name: $0.name ?? $0.keyID.text) }
         let result = try connect().apply(.revoke(isCompromised: true), following: KeyChangePlan(targets: targets))
         revokedKeys += result.changed.map(\.target.id)
@@ -117,10 +125,21 @@ final class RotationRun {
         throw failure
     }
 
+    private func revokeWithOwnKey(_ certificate: CertificateChain) -> Bool {
+        guard let job = try? job(for: certificate), job.revokeWithOwnKey(certificate) else { return false }
+        isChanged = true
+        return true
+    }
+
+    /// The site may have changed its CA since this certificate.
+    private func job(for certificate: CertificateChain) throws -> RenewalJob? {
+        let hasCA = certificate.notes.site?.acmeServer != nil
+        return try renewer?.job(forKey: key, hasCA ? certificate : facts.site.chain, orders: false)
+    }
+
     private func revoke(_ certificate: CertificateChain) throws -> CommandFailure? {
         do {
-            try renewer?.job(forKey: key, facts.site.chain, orders: false).revoke(
-                certificate, reason: RenewalState.keyCompromise)
+            try job(for: certificate)?.revoke(certificate, reason: RenewalState.keyCompromise)
             isChanged = true
             return nil
         } catch var failure as CommandFailure {

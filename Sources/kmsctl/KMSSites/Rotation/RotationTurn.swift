@@ -33,8 +33,8 @@ struct RotationTurn {
             try retire(state)
         case .generate, .awaitServers, .awaitSync, .revoke:
             let run = try newRun()
+            defer { findings = RotationRules.findings(run.facts) }
             _ = try run.advance()
-            findings = RotationRules.findings(run.facts)
             guard !run.revokedKeys.isEmpty else { return }
             Output.note("\(task.site.title): the stolen key is revoked")
         }

@@ -73,7 +73,8 @@ struct CertificateRevoke: ParsableCommand {
                     "Revoke the \(isCurrent ? "CURRENT" : "earlier") certificate for \(chain.names.text) (\(chain.summary))?"
                 )
             }
-            try job.revoke(chain, reason: reason.code)
+            let isRevoked: Bool = reason == .keyCompromise && job.revokeWithOwnKey(chain)
+            if !isRevoked { try job.revoke(chain, reason: reason.code) }
         }
         // Another account can have another --state, but sync and undo read only the site's.
         if let site = subject.site {

@@ -114,7 +114,7 @@ struct SiteAdd: ParsableCommand {
         let file: String = "/etc/nginx/kms/\(done.key).pem"
         let state: String = done.isChanged ? "has" : "already has"
         var lines: [String] =
-            try done.request.map { try order.write($0, forKey: done.key, fleet) }
+            try done.request.map { try order.write($0, forKey: done.key) }
             ?? ["\(done.chain.names.text) \(state) a certificate: \(done.chain.summary)."]
         let setup = [
             "Use these lines in its server block:", "  ssl_certificate     \(file);", "  ssl_certificate_key \(file);",

@@ -22,10 +22,18 @@ struct SiteArgument: ParsableArguments {
     @Option(help: ArgumentHelp("Group of the site, if the KMS has several.", valueName: "name"))
     var group: String?
 
-    /// Fails if the name belongs to a site of another group.
     func fleet(for effect: Need.Effect, _ options: ConnectionOptions, state: String?) throws -> FleetAccess {
+        try Self.fleet(for: effect, site: name, group: group, options, state: state)
+    }
+
+    /// Fails if the name belongs to a site of another group.
+    static func fleet(
+        for effect: Need.Effect, site name: String?, group: String?, _ options: ConnectionOptions, state: String?
+    )
+        throws -> FleetAccess
+    {
         let fleet = try FleetAccess(for: effect, options, state: state, site: name, group: group)
-        guard let group, !fleet.actsAsRenewer, let id = try fleet.kms().id(ofGroup: group),
+        guard let name, let group, !fleet.actsAsRenewer, let id = try fleet.kms().id(ofGroup: group),
             let site = try fleet.findSite(named: name), site.groupID != id
         else { return fleet }
         throw CommandFailure(
@@ -58,12 +66,12 @@ struct SiteOrderOptions: ParsableArguments {
     }
 
     /// Writes the CSR, and returns the sentences that say what comes next.
-    func write(_ request: String, forKey key: String, _ fleet: FleetAccess) throws -> [String] {
+    func write(_ request: String, forKey key: String) throws -> [String] {
         guard let csr else { return [] }
         try PrivateFile.write(Array(request.utf8), to: csr, mode: 0o644)
         return [
             "Wrote the CSR to \(csr). Store the CA's certificate, with its intermediates, by this command:",
-            "  " + (try fleet.importCommand(for: key)),
+            "  " + FleetAccess.importCommand(for: key),
         ]
     }
 }

@@ -87,12 +87,9 @@ struct SiteListCommand: ParsableCommand {
         try CommandAccess(options, state: directory.state).onSites(.read, group: group) { session in
             let kms = try session.get()
             return try find(kms, group.flatMap(kms.id(ofGroup:)))
-        } asRenewers: { all, _ in
-            var renewers = all
-            if renewers.count > 1, let name = names.first {
-                renewers = try renewers.filter { try !GroupContents($0.session.get()).sites(named: name).isEmpty }
-                if renewers.isEmpty { throw FleetTable.noSite(name) }
-            }
+        } asRenewers: { all in
+            let renewers = try names.first.map { try CommandAccess.renewers(withSite: $0, among: all) } ?? all
+            // A list of all sites must be complete.
             let parts = try renewers.map { try find($0.session.get(), $0.settings.groupID) }
             return (parts.flatMap(\.rows), parts.flatMap(\.servers), parts.allSatisfy(\.hasServers))
         }

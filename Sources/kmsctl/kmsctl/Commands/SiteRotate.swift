@@ -18,6 +18,10 @@ struct SiteRotate: ParsableCommand {
 
                   kmsctl site rotate www.example.com
 
+                After a break-in, replace all keys of the group:
+
+                  kmsctl site rotate --all --group web --compromised
+
                 A server that renews by itself has other steps: see self-renewal.md.
 
                 The old key of an ACME site signs until 30 days after its certificate expires. With --compromised, kmsctl \
@@ -26,7 +30,12 @@ struct SiteRotate: ParsableCommand {
                 """)
     }
 
-    @OptionGroup var subject: SiteArgument
+    @Argument(help: "Server name or key of the site.")
+    var name: String?
+    @Option(help: ArgumentHelp("Group of the site, if the KMS has several.", valueName: "name"))
+    var group: String?
+    @Flag(help: "Rotate every site of --group. One that fails does not hold up the others.")
+    var all: Bool = false
     @Flag(help: "Also revoke the old keys and certificates.")
     var compromised: Bool = false
     @Flag(help: "With --compromised, start anew, because the replacement key is compromised too.")
@@ -45,7 +54,18 @@ struct SiteRotate: ParsableCommand {
         let revoked_keys: [String]
     }
 
+    private struct Job {
+        let site: StoredSite
+        let rotation: SiteRotation
+        /// Whether it continues a recorded theft.
+        let resumes: Bool
+        /// The CSR, if a CA without ACME is next.
+        var request: String?
+    }
+
     func validate() throws {
+        guard all == (name == nil) else { throw ValidationError("Specify either a site or --all.") }
+        if all, group == nil || order.csr != nil { throw ValidationError("--all needs --group, and takes no --csr.") }
         if again, !compromised { throw ValidationError("--again needs --compromised.") }
         if compromised, !yes { try Confirmation(verb: "revoke").requireTerminal() }
     }
@@ -54,42 +74,102 @@ struct SiteRotate: ParsableCommand {
 
     private func rotate() throws {
         try order.checkPlace()
-        let fleet: FleetAccess = try subject.fleet(for: .change, options, state: order.directory.state)
-        let site: StoredSite = try fleet.site(named: subject.name)
-        let rotation: SiteRotation = try SiteRotation(site, fleet, order.siteWait)
-        let resumes: Bool = compromised && !again && rotation.meansRecordedTheft
-        try check(site, rotation, fleet, resumes: resumes)
-        if compromised, !yes {
+        let fleet = try SiteArgument.fleet(
+            for: .change, site: name, group: group, options, state: order.directory.state)
+        var batch = SiteBatch(namesSites: all)
+        var jobs = batch.map(try sites(of: fleet), \.title) { try plan($0, fleet) }
+        if all { for (key, failure) in fleet.contents.damaged { batch.add(failure, of: key) } }
+        if compromised, !yes, !jobs.isEmpty {
+            let verb = jobs.allSatisfy(\.resumes) ? "Continue to replace" : "Replace"
             try Confirmation(verb: "revoke").ask(
-                "\(resumes ? "Continue to replace" : "Replace") the key of \(site.title), and revoke its earlier keys and certificates?"
+                "\(verb) the key of \(Output.firstFew(jobs.map(\.site.title))), and revoke its earlier keys and certificates?"
             )
         }
-        // A failed revocation of a certificate must not hide this.
-        defer { if compromised { try? noteRemainingKeys(of: site, fleet.kms()) } }
-        // Other machines learn from the renewer's report whether a stolen key is left.
-        defer {
-            if compromised, let renewer = fleet.localRenewer(of: site) { try? RenewerRun.reportRecords(of: renewer) }
+        if compromised {
+            jobs = replaceStolenKeys(jobs, fleet, &batch)
+        } else {
+            jobs = batch.map(jobs, \.site.title) { job in
+                var job = job
+                job.request = try job.rotation.rotate()
+                return job
+            }
         }
-        let request: String? = try compromised ? rotation.replaceCompromised(resumes: resumes) : rotation.rotate()
-        let lines: [String] =
-            try request.map { try order.write($0, forKey: site.key, fleet) }
-            ?? summary(site, rotation, isServedHere: fleet.syncThisMachine(for: site))
-        if compromised, request != nil {
-            lines.forEach(Output.note)
+        if !jobs.isEmpty { try show(jobs, fleet) }
+        try batch.finish(asJSON: options.json)
+    }
+
+    private func sites(of fleet: FleetAccess) throws -> [StoredSite] {
+        if let name { return [try fleet.site(named: name)] }
+        let sites = try fleet.sites(ofGroup: group ?? "")
+        guard sites.isEmpty, fleet.contents.damaged.isEmpty else { return sites }
+        throw CommandFailure(.notFound, "the group \"\(group ?? "")\" has no site", remedy: "See `kmsctl site list`.")
+    }
+
+    private func plan(_ site: StoredSite, _ fleet: FleetAccess) throws -> Job {
+        let rotation = try SiteRotation(site, fleet, order.siteWait)
+        let resumes = compromised && !again && rotation.meansRecordedTheft
+        try check(site, rotation, fleet, resumes: resumes)
+        return Job(site: site, rotation: rotation, resumes: resumes)
+    }
+
+    /// Takes each step for all sites first, so that the renewer can finish them all, and the servers' sync is awaited once.
+    private func replaceStolenKeys(_ planned: [Job], _ fleet: FleetAccess, _ batch: inout SiteBatch) -> [Job] {
+        Interruption.explain("interrupted; a stolen key may still sign. Repeat the command.")
+        var jobs = batch.map(planned, \.site.title) { job in
+            try job.rotation.declareTheft(resumes: job.resumes)
+            return job
+        }
+        jobs = batch.map(jobs, \.site.title) { job in
+            guard let request = try job.rotation.replaceStolenKey() else { return job }
+            try order.write(request, forKey: job.site.key).forEach(Output.note)
             throw CommandFailure(
-                .temporary, "nothing was revoked yet, because the new key of \(site.title) has no certificate",
+                .temporary, "nothing was revoked yet, because the new key of \(job.site.title) has no certificate",
                 remedy:
-                    "Store one for the CSR of --csr with `\(try fleet.importCommand(for: site.key))`, and repeat this command."
+                    "Store one for the CSR of --csr with `\(FleetAccess.importCommand(for: job.site.key))`, and repeat this command."
             )
+        }
+        var wait = order.siteWait
+        jobs = batch.map(jobs, \.site.title) { job in
+            do {
+                try job.rotation.revokeStolenKey(after: wait)
+            } catch let failure as CommandFailure where failure.code == .temporary {
+                wait = SiteWait(seconds: 0, isForced: order.force)
+                throw failure
+            }
+            return job
+        }
+        // Other machines learn from the renewer's report whether a stolen key is left.
+        if let renewer = planned.lazy.compactMap({ fleet.localRenewer(of: $0.site) }).first {
+            try? RenewerRun.reportRecords(of: renewer)
+        }
+        if let site = planned.first?.site { try? noteRemainingKeys(of: site, fleet.kms()) }
+        return jobs
+    }
+
+    private func show(_ jobs: [Job], _ fleet: FleetAccess) throws {
+        var lines = try jobs.flatMap { job in
+            if let request = job.request { return try order.write(request, forKey: job.site.key) }
+            return summary(job.site, job.rotation, isServedHere: fleet.syncThisMachine(for: job.site))
+        }
+        let isChanged = jobs.contains(where: \.rotation.isChanged)
+        if compromised, isChanged {
+            lines.append(
+                "To find certificates that kmsctl has not ordered or stored, search Certificate Transparency logs.")
         }
         if compromised, let fallback = (try? options.target(for: .keys(.read)))?.slot.fallback {
             Output.note("the fallback \"\(fallback)\" has its own copy of the old key; stop it there, with --slot")
         }
-        let result: Result = Result(
-            key: site.key, serial: rotation.chain.serial, not_after: Timestamp(seconds: rotation.chain.expiry).rfc3339,
-            csr: request == nil ? nil : order.csr, revoked_serials: rotation.revokedSerials,
-            revoked_keys: rotation.revokedKeys)
-        try Output.show(result, changed: rotation.isChanged, asJSON: options.json) { lines.printableText }
+        let results = jobs.map { job in
+            Result(
+                key: job.site.key, serial: job.rotation.chain.serial,
+                not_after: Timestamp(seconds: job.rotation.chain.expiry).rfc3339,
+                csr: job.request == nil ? nil : order.csr,
+                revoked_serials: job.rotation.revokedSerials, revoked_keys: job.rotation.revokedKeys)
+        }
+        guard !all, let result = results.first else {
+            return try Output.show(["sites": results], changed: isChanged, asJSON: options.json) { lines.printableText }
+        }
+        try Output.show(result, changed: isChanged, asJSON: options.json) { lines.printableText }
     }
 
     private func noteRemainingKeys(of site: StoredSite, _ kms: any KeyManager) throws {
@@ -100,8 +180,10 @@ struct SiteRotate: ParsableCommand {
 
     private func check(_ site: StoredSite, _ rotation: SiteRotation, _ fleet: FleetAccess, resumes: Bool) throws {
         if rotation.isManual, order.csr == nil, !resumes {
+            let command = "kmsctl site rotate \(site.key.shellWord)\(compromised ? " --compromised" : "") --csr FILE"
             throw CommandFailure(
-                .input, "\(site.title) gets its certificates from a CA without ACME", remedy: "Add --csr FILE.")
+                .input, "\(site.title) gets its certificates from a CA without ACME",
+                remedy: all ? "Run `\(command)`." : "Add --csr FILE.")
         }
         if !rotation.isManual, order.csr != nil {
             throw CommandFailure(.input, "the renewer orders the certificates of \(site.title)", remedy: "Omit --csr.")
@@ -125,8 +207,5 @@ struct SiteRotate: ParsableCommand {
         guard compromised else { return [new, LocalSync.summary(isServedHere: isServedHere)] }
         return [new, "All earlier versions of the key are revoked as compromised."]
             + rotation.revokedSerials.map { "The CA has confirmed the revocation of serial \($0)." }
-            + [
-                "The KMS knows only the certificates that it has stored. Look for others in Certificate Transparency logs."
-            ]
     }
 }

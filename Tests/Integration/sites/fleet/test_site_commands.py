@@ -231,13 +231,8 @@ def test_the_certificate_of_another_account(host, pebble):
     old = x509.load_pem_x509_certificate((live / "cert.pem").read_bytes())
     host.adopt(WWW, key=serialization.load_pem_private_key((live / "privkey.pem").read_bytes(), None), certificate=old)
 
-    output = host.site(*COMPROMISED, "--force", code=6)
-    assert "the old key is revoked" in output and f"{old.serial_number:X}" in output and "has confirmed" not in output
-    assert key_states(host) == ["Active", "Compromised"] and pebble.status(old.serial_number)["Status"] == "Valid"
-    host(*advised(output, "kmsctl cert export"))
-    run(*certbot, *advised(output, "certbot revoke"), env=env, cwd=host.folder)
-    assert pebble.status(old.serial_number)["Status"] == "Revoked"
-    assert "has confirmed" in host.site(*COMPROMISED) and key_states(host) == ["Active", "Compromised"]
+    assert f"has confirmed the revocation of serial {old.serial_number:016X}" in host.site(*COMPROMISED, "--force")
+    assert key_states(host) == ["Active", "Compromised"] and pebble.status(old.serial_number)["Status"] == "Revoked"
 
 
 @pytest.mark.parametrize("command", [["add", WWW], [*COMPROMISED, "--force"]], ids=["add", "compromised"])
@@ -268,7 +263,8 @@ def test_remove(host):
     assert "--yes" in host("site", "remove", WWW, code=64)
     assert len(host.json("site", "remove", WWW, "--yes")["objects"]) == 5
     assert [name for name, one in host.objects().items() if one["enabled"]] == ["web-renewer"]
-    assert not host.json("site", "remove", WWW, "--yes")["changed"] and host.renew() == ""
+    assert "there is no site" in host("site", "remove", WWW, "--yes", code=5)
+    assert not host.json("site", "remove", WWW, "--yes", "--if-exists")["changed"] and host.renew() == ""
 
 
 @reports

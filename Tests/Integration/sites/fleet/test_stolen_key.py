@@ -1,9 +1,12 @@
 """The timers finish an interrupted `site rotate --compromised`, and no deletion overlooks a use of a key."""
 
+import json
+import re
 import subprocess
 from types import SimpleNamespace
 
 import pytest
+from cryptography import x509
 from server_group import ServerGroup
 from transit_admin import TransitAdmin
 
@@ -16,6 +19,7 @@ from services.pebble import Pebble
 pytestmark = pytest.mark.slow
 
 KEY = HOST.replace(".", "-")
+SHOP = "shop.example.com"
 COMPROMISED = ("site", "rotate", HOST, "--compromised", "--yes")
 only_kmsd = pytest.mark.parametrize("backend", ["kmsd"], indirect=True)
 
@@ -39,13 +43,17 @@ def backend(request, binaries, tmp_path):
 
 
 @pytest.fixture
-def group(binaries, nginx_module, backend, pebble, tmp_path):
+def group(request, binaries, nginx_module, backend, pebble, tmp_path):
     with ServerGroup(binaries, nginx_module, backend, pebble, tmp_path) as group:
         group.name, group.env = backend.group, clean_environment(HOME=str(tmp_path), **group.trust)
         group.web = group.add_certbot_server()
+        if "no_certificate" in request.node.name:
+            renewal = ("renew", "--force-renewal", "--reuse-key", "--no-random-sleep-on-renew")
+            run(*group.web.certbot, *renewal, env=clean_environment(REQUESTS_CA_BUNDLE=str(pebble.ca_file)))
+            group.web.nginx.reload()
         group.set_up_renewer()
         group.balance()
-        group.join(group.web)
+        group.join(group.web, "--accept-loss")
         group.renew()
         group.sync()
         yield group
@@ -66,6 +74,14 @@ def waiting_rotation(group) -> subprocess.Popen:
     return process
 
 
+def add_site(group, *names):
+    """The first run only announces the names to the server."""
+    add = ("site", "add", *names, "--group", group.name, group.state)
+    group.admin(*add, "--wait=0s", code=3)
+    run(*group.web.command("sync"), env=group.web.env, check=False)
+    group.admin(*add)
+
+
 def signing_versions(group) -> int:
     """The site has three: the imported key, the stolen one and its successor."""
     if isinstance(group.kms, TransitAdmin):
@@ -84,12 +100,77 @@ def test_the_timers_finish_a_killed_command(group, pebble):
         for status in (renewer(group, "status", code=2), group.admin("status", code=2)):
             assert "a stolen key can still sign" in status
         assert group.sync().public_key() != stolen.public_key()
-        # Pebble lets only certbot's account revoke the imported key's certificate.
-        assert "certbot revoke" in renewer(group, "renewer", "run", code=6)
+        renewer(group, "renewer", "run")
     assert pebble.status(stolen.serial_number).items() >= {"Status": "Revoked", "Reason": 1}.items()
     assert signing_versions(group) == 1
-    renewer(group, "renewer", "run")
-    assert "stolen-certificate" in renewer(group, "status", "--json")
+    assert "stolen" not in renewer(group, "status", "--json")
+
+
+def test_no_certificate_of_a_stolen_key_stays_valid(group, pebble):
+    """Pebble lets only certbot's account revoke the first two certificates, or their key."""
+    files = [group.web.folder / f"letsencrypt/archive/{HOST}/cert{number}.pem" for number in (1, 2)]
+    stolen = [*(x509.load_pem_x509_certificate(file.read_bytes()) for file in files), group.web.served()]
+    with group.web.traffic():
+        tested = re.search(r'"serial" ?: ?"(\w+)"', renewer(group, "site", "renew", HOST, "--dry-run", "--json"))
+        process = waiting_rotation(group)
+        group.sync()
+        assert process.wait(PATIENCE) == 0, process.stderr.read()
+    for certificate in stolen:
+        assert pebble.status(certificate.serial_number).items() >= {"Status": "Revoked", "Reason": 1}.items()
+    of_test = x509.load_pem_x509_certificate(pebble.status(int(tested[1], 16))["Certificate"].encode())
+    assert of_test.public_key() not in [certificate.public_key() for certificate in stolen]
+
+
+@pytest.mark.parametrize("backend", ["openbao"], indirect=True)
+def test_a_hidden_version_is_not_taken_for_revoked(group):
+    config = f"{group.name}/keys/{KEY}/config"
+    group.kms.node.send("POST", config, {"min_decryption_version": 2})
+    assert "hides the versions" in renewer(group, *COMPROMISED, "--force", code=1)
+
+
+def test_one_command_replaces_all_keys_of_a_group(group, pebble):
+    """The bought certificate needs a CSR, which holds up no other site."""
+    group.admin("site", "add", "bought.example.com", "--group", group.name, "--csr", group.folder / "csr", group.state)
+    add_site(group, SHOP)
+    rows = json.loads(group.kms.run_kmsctl("site", "list", "--group", group.name, "--json", check=False).stdout)
+    serials = {row["key"]: row.get("serial") for row in rows}
+    output = renewer(
+        group, "site", "rotate", "--all", "--group", group.name, "--compromised", "--yes", "--force", code=1
+    )
+    assert "bought.example.com has no certificate yet" in output
+    for key in (KEY, SHOP.replace(".", "-")):
+        assert pebble.status(int(serials[key], 16))["Status"] == "Revoked"
+
+
+@only_kmsd
+def test_a_served_name_is_not_dropped(group):
+    block = group.web.root / "sites" / HOST
+    text = block.read_text()
+    add_site(group, HOST, SHOP)
+    drop = ("site", "renew", HOST, "--drop", SHOP)
+    for pattern in ("*.example.com", ".example.com", "shop.*", SHOP):
+        block.write_text(text.replace("server_name", f"server_name {pattern}"))
+        group.web.nginx.reload()
+        group.sync()
+        assert f"{SHOP} is still served by {group.web.name}" in renewer(group, *drop, code=1)
+    renewer(group, *drop, "--force")
+    assert f"lacks the server name {SHOP}" in group.web("sync", code=2)
+    add_site(group, HOST, SHOP)
+    block.write_text(text)
+    group.web.nginx.reload()
+    group.sync()
+    renewer(group, *drop)
+    group.sync()
+
+
+@only_kmsd
+def test_a_broken_renewer_blocks_no_other_group(group):
+    group.name = "shop"
+    group.set_up_renewer()
+    group.admin("app", "update", "shop-renewer", "--disable-login")
+    assert "the group shop is left out" in renewer(group, "site", "list", HOST)
+    assert "there is no site" in renewer(group, "site", "rotate", "typo.example.com", code=5)
+    renewer(group, *COMPROMISED, "--force")
 
 
 @only_kmsd
@@ -99,7 +180,7 @@ def test_the_command_survives_a_restart_of_kmsd(group, pebble):
     assert any("for the KMS" in line for line in process.stderr)
     group.kms.start()
     group.sync()
-    assert process.wait(PATIENCE) == 6 and "the old key is revoked" in process.stderr.read()
+    assert process.wait(PATIENCE) == 0
     assert pebble.status(stolen.serial_number)["Status"] == "Revoked"
 
 
