@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Foundation
 import KMSModel
 import OpenSSLCrypto
 import TestSupport
@@ -71,6 +72,23 @@ struct CertificateCheckTests {
         }
         #expect(try request(by: key).hasPrefix("-----BEGIN CERTIFICATE REQUEST-----"))
         #expect(throws: CryptoError.self) { try request(by: ca.key) }
+    }
+
+    @Test func aCSRKeepsTheSubjectButNoCommonNameThatItDrops() throws {
+        let publicKey = try PublicKey(subjectPublicKeyInfo: key.subjectPublicKeyInfo(), in: context)
+        func certificate(_ name: String) throws -> Certificate {
+            try CertificateDraft(
+                serialNumber: [1], subject: [NameAttribute("2.5.4.10", "Acme GmbH"), .commonName(name)], notBefore: 0,
+                notAfter: 1, publicKey: publicKey, extensions: []
+            ).signed(by: key, .sha256, issuer: nil, in: context)
+        }
+        for (old, kept) in [("b.test", "b.test"), ("dropped.test", "a.test")] {
+            let pem = try SigningRequest.pem(
+                names: [.dns("a.test"), .dns("b.test")], replacing: certificate(old), key: publicKey, in: context
+            ) { try key.sign($0, algorithm: $1) }
+            let der = try #require(Data(base64Encoded: pem.split(separator: "\n").dropFirst().dropLast().joined()))
+            #expect(try der.firstRange(of: certificate(kept).subject) != nil)
+        }
     }
 
     private func leaf(_ extensions: [CertificateExtension], signedBy signer: PrivateKey? = nil) throws -> Certificate {

@@ -7,10 +7,12 @@ internal import KMSSupport
 package enum SigningRequest {
     /// Returns the CSR as PEM. The first DNS name that fits is also the common name.
     ///
+    /// - Parameter replaced: a certificate whose subject is kept. Its common name stays if it is among `names`.
     /// - Parameter rsa: the algorithm for an RSA key that does not allow the usual one.
     /// - Parameter sign: signs a digest, or the message itself if the algorithm has no hash.
     package static func pem(
-        names: [AlternativeName], key: PublicKey, rsa: SigningAlgorithm? = nil, in context: LibraryContext,
+        names: [AlternativeName], replacing replaced: Certificate? = nil, key: PublicKey, rsa: SigningAlgorithm? = nil,
+        in context: LibraryContext,
         sign: ([UInt8], SigningAlgorithm) throws -> [UInt8]
     ) throws -> String {
         let kind = try key.kind()
@@ -19,7 +21,7 @@ package enum SigningRequest {
         }
         guard let request = X509_REQ_new_ex(context.pointer, nil) else { throw CryptoError("out of memory") }
         defer { X509_REQ_free(request) }
-        try context.asDefault { () throws(CryptoError) in try fill(request, names, key, context) }
+        try context.asDefault { () throws(CryptoError) in try fill(request, names, replaced, key, context) }
         let message = try DER.encode("the CSR") { i2d_re_X509_REQ_tbs(request, $0) }
         try attach(key.signature(of: message, algorithm, by: sign), algorithm, identifier(algorithm, kind), to: request)
         let der = try DER.encode("the CSR") { i2d_X509_REQ(request, $0) }
@@ -36,20 +38,44 @@ package enum SigningRequest {
         }
     }
 
-    private static func fill(
-        _ request: OpaquePointer, _ names: [AlternativeName], _ key: PublicKey, _ context: LibraryContext
-    ) throws(CryptoError) {
-        let commonNames = names.compactMap { name -> NameAttribute? in
+    /// An X509_NAME that the caller frees.
+    private static func subject(for names: [AlternativeName], _ replaced: Certificate?, _ context: LibraryContext)
+        throws(CryptoError) -> OpaquePointer
+    {
+        let commonNames = names.compactMap { name -> String? in
             // ub-common-name of RFC 5280.
             guard case .dns(let text) = name, text.utf8.count <= 64 else { return nil }
-            return .commonName(text)
+            return text
         }
-        let subject = try NameAttribute.name(Array(commonNames.prefix(1)))
+        let copy = try replaced.flatMap { (certificate) throws(CryptoError) in
+            try Certificate.withParsed(certificate.der, in: context) { X509_NAME_dup(X509_get_subject_name($0)) }
+        }
+        guard let subject = copy ?? X509_NAME_new() else { throw CryptoError("out of memory") }
+        guard let name = commonNames.first else { return subject }
+        let position = X509_NAME_get_index_by_NID(subject, NID_commonName, -1)
+        if position >= 0 {
+            let old = ASN1String.bytes(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, position)))
+            if names.contains(.dns(String(decoding: old, as: UTF8.self).lowercased())) { return subject }
+            X509_NAME_ENTRY_free(X509_NAME_delete_entry(subject, position))
+        }
+        guard X509_NAME_add_entry_by_NID(subject, NID_commonName, V_ASN1_UTF8STRING, name, -1, position, 0) == 1 else {
+            X509_NAME_free(subject)
+            throw CryptoError("OpenSSL cannot create the CSR")
+        }
+        return subject
+    }
+
+    private static func fill(
+        _ request: OpaquePointer, _ names: [AlternativeName], _ replaced: Certificate?, _ key: PublicKey,
+        _ context: LibraryContext
+    ) throws(CryptoError) {
+        let subject = try subject(for: names, replaced, context)
         defer { X509_NAME_free(subject) }
         // An empty certificate collects the extension, which is critical without a subject (RFC 5280, 4.2.1.6).
         guard let holder = X509_new_ex(context.pointer, nil) else { throw CryptoError("out of memory") }
         defer { X509_free(holder) }
-        try CertificateExtension.alternativeNames(names, isCritical: commonNames.isEmpty).add(to: holder, in: context)
+        try CertificateExtension.alternativeNames(names, isCritical: X509_NAME_entry_count(subject) == 0).add(
+            to: holder, in: context)
         if let raw = key.raw { try raw.set.write(raw.bytes, to: X509_REQ_get_X509_PUBKEY(request)) }
         guard X509_REQ_set_version(request, 0) == 1, X509_REQ_set_subject_name(request, subject) == 1,
             key.raw != nil || X509_REQ_set_pubkey(request, key.pointer) == 1,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
+import KMSChains
 import KMSClient
 import KMSModel
 import OpenSSLCrypto
@@ -26,9 +27,16 @@ extension KeyManager {
     }
 
     /// Returns a CSR as PEM.
-    package func signingRequest(for names: [AlternativeName], key: Sobject) throws -> String {
-        try withPublicKey(of: key) { publicKey, context in
-            try SigningRequest.pem(names: names, key: publicKey, rsa: key.rsa?.binding?.signingAlgorithm, in: context) {
+    ///
+    /// - Parameter current: the chain whose subject it keeps.
+    package func signingRequest(for names: [AlternativeName], key: Sobject, replacing current: CertificateChain? = nil)
+        throws -> String
+    {
+        let replaced = current?.isPlaceholder == true ? nil : current?.leaf
+        return try withPublicKey(of: key) { publicKey, context in
+            try SigningRequest.pem(
+                names: names, replacing: replaced, key: publicKey, rsa: key.rsa?.binding?.signingAlgorithm, in: context
+            ) {
                 try sign($0, with: $1, key: key)
             }
         }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import Glibc
+import KMSNginx
 import KMSSupport
 
 /// Visits every text file and symbolic link below some directories once.
@@ -29,9 +30,13 @@ struct ConfigurationSearch {
     /// - Parameter paths: files and directories that are not visited.
     init(ignoring paths: [String]) { ignored = Set((paths + Self.passivePaths).map(\.realPath)) }
 
-    mutating func run(in roots: [String], _ visit: (String, Finding) -> Void) {
+    mutating func run(around nginx: LocalNginx, and folders: [String] = [], _ visit: (String, Finding) -> Void) {
+        let home: String = Path.parent(of: nginx.configuration.paths.first ?? NginxConfiguration.defaultPath).realPath
+        // An NGINX with its own prefix has its neighbors there.
+        let roots = ["/etc", "/usr/local/etc"].map { nginx.searchRoot + $0 } + [Path.parent(of: home) + "/etc", home]
         var budget: Int = Self.maxEntries
         for root in roots.compactMap(Path.resolved) { budget -= walk(root, limit: budget, visit) }
+        linkedDirectories += folders
         while let directory = linkedDirectories.popLast() {
             budget -= walk(directory, limit: min(budget, Self.maxLinkedEntries), visit)
         }

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import Glibc
+import KMSAdmin
+import KMSChains
 import KMSNginx
 import KMSSupport
 
@@ -23,6 +25,21 @@ extension FileUsers {
             let others = search.users(of: file).filter { !own.contains($0) && !$0.hasPrefix(home) }
             guard !others.isEmpty else { return nil }
             return "Warning: \(clause(others)) \(file). Give other services a certificate of their own: see nginx.md."
+        }
+    }
+
+    /// A sentence for each original certificate file that its site has left behind, and that another program reads.
+    package static func readersOfOutdatedFiles(_ nginx: LocalNginx) throws -> [String] {
+        let files = try SiteList(nginx).sites.filter(\.hasCombinedFile).flatMap { site -> [String] in
+            guard let current = try? CertificateChain(file: nginx.file(site.keyFile)) else { return [] }
+            return site.edits.filter { !$0.isOfKey }.map(\.source).unique.filter { file in
+                (try? CertificateChain(file: file)).map(current.isNewer) == true
+            }
+        }
+        let search = FileUsers(nginx, of: files)
+        return files.compactMap { file in
+            let users = search.users(of: file)
+            return users.isEmpty ? nil : "\(clause(users)) \(file), which has its site's old certificate"
         }
     }
 

@@ -56,9 +56,7 @@ package struct FileUsers {
         for file in files { add(file) }
         readNginx(nginx, home: home, except: edited)
         var search: ConfigurationSearch = ConfigurationSearch(ignoring: paths + nginx.paths + [home + "/kms"])
-        let usual = ["/etc", "/usr/local/etc"].map { local.searchRoot + $0 }
-        // An NGINX with its own prefix has its neighbors there.
-        search.run(in: usual + [Path.parent(of: home) + "/etc", home]) { file, finding in
+        search.run(around: local) { file, finding in
             switch finding {
             case .text(let bytes): read(bytes, of: file, bases: Array(file.ancestry.dropFirst().prefix(2)))
             case .link: readLink(file)

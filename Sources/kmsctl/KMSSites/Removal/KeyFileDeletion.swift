@@ -44,6 +44,8 @@ package final class KeyFileDeletion: SiteChange {
     private var items: [Item] = []
     /// What could not be checked.
     private var caveats: [String] = []
+    /// A sentence for each other file with one of the keys.
+    private var copies: [String] = []
     /// The keys that are still those of the files, and that no renewer will replace.
     private var unreplacedKeys: [String] = []
 
@@ -55,6 +57,10 @@ package final class KeyFileDeletion: SiteChange {
         self.overrides = overrides
         let sites: [SiteList.Entry] = try SiteList(nginx).sites(named: names, of: nginx)
         try plan(sites, session)
+        copies = KeyCopies.find(of: sites, nginx).map {
+            "\($0) has one of these private keys too. Delete it once no program needs it."
+        }
+        defer { report.notes += copies }
         report.sites = items.map { entry($0, state: .planned) }
         report.notes =
             isEmpty
@@ -205,8 +211,8 @@ package final class KeyFileDeletion: SiteChange {
         report.notes =
             isEmpty
             ? ["No key file was deleted."]
-            : caveats + [
-                "Disk backups and ACME clients can have copies, as in /etc/letsencrypt. A copy can impersonate the site until the last certificate for that key has expired or is revoked.",
+            : caveats + copies + [
+                "Disk backups can have copies. A copy can impersonate the site until the last certificate for that key has expired or is revoked.",
                 nextStep,
             ]
     }

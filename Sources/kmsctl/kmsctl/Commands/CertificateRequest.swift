@@ -41,7 +41,8 @@ struct CertificateRequest: ParsableCommand {
             if subject.site == nil, subject.key != key ?? site.site {
                 try kms.checkOrigin(of: signer, stored: current())
             }
-            return try kms.signingRequest(for: names, key: signer)
+            // With --domain, a key needs no readable chain.
+            return try kms.signingRequest(for: names, key: signer, replacing: try? current())
         }
         guard let file else { return try Output.show(["pem": pem], asJSON: options.json) { String(pem.dropLast()) } }
         try PrivateFile.write(Array(pem.utf8), to: file)

@@ -80,11 +80,13 @@ export async function createCSR(key, reason = "") {
   dialog(`Create a CSR for “${key.name}”`, [
     h("p", {}, reason, "Send the CSR to your CA, then import the certificate that it issues."),
     field("DNS names and IP addresses", h("textarea", { name: "names", rows: 3, required: true, spellcheck: "false" },
-      previous && [...previous.names, ...previous.addresses].join("\n")), "One per line. The first DNS name is also the common name."),
+      previous && [...previous.names, ...previous.addresses].join("\n")), previous ? "One per line. The CSR keeps the certificate's subject."
+      : "One per line. The first DNS name is also the common name."),
   ], { action: "Create CSR", async submit(form) {
     const names = [...new Set(String(form.get("names")).split(/[\s,]+/).filter(Boolean).map(toASCII))];
     const { csr } = await ask("POST", `/crypto/v1/keys/${key.kid}/csr`,
-      { body: { dns_names: names.filter((name) => !isAddress(name)), ip_addresses: names.filter(isAddress) } });
+      { body: { dns_names: names.filter((name) => !isAddress(name)), ip_addresses: names.filter(isAddress),
+        replaces: previous?.object.value } });
     return () => dialog("CSR created", [code(csr, "Copy CSR"), h("p", { class: "quiet" }, "You can also import the certificate later, on the key's page.")], {
       action: "Import certificate", cancel: "Close", submit: () => () => importCertificate(key),
       aside: h("button", { type: "button", click: () => save(`${key.name}.csr`, csr, "application/pkcs10") }, icon("save"), "Download"),

@@ -13,10 +13,13 @@ struct CSRController {
     private struct Names: Decodable {
         var dnsNames: [String]?
         var addresses: [String]?
+        /// The certificate whose subject is kept.
+        var replaces: Data?
 
         enum CodingKeys: String, CodingKey {
             case dnsNames = "dns_names"
             case addresses = "ip_addresses"
+            case replaces
         }
     }
 
@@ -27,18 +30,23 @@ struct CSRController {
             guard (1...100).contains(names.count) else {
                 throw KMSError.badRequest("A CSR needs between 1 and 100 DNS names or IP addresses")
             }
-            return try .json(["csr": try await sign(names, context, principal)])
+            let replaced = body.replaces.flatMap { try? Certificate(der: Array($0), in: core.engine.context) }
+            guard (replaced == nil) == (body.replaces == nil) else {
+                throw KMSError.badRequest("Field \"replaces\" is not an X.509 certificate")
+            }
+            return try .json(["csr": try await sign(names, replacing: replaced, context, principal)])
         }
     }
 
-    private func sign(_ names: [AlternativeName], _ context: KMSContext, _ principal: Principal) async throws -> String
-    {
+    private func sign(
+        _ names: [AlternativeName], replacing replaced: Certificate?, _ context: KMSContext, _ principal: Principal
+    ) async throws -> String {
         let key = try await core.key(SobjectDescriptor(kid: context.kid), for: .sign, by: principal)
         guard let privateKey = key.privateKey, let publicKey = key.publicKey else {
             throw KMSError.badRequest("The object has no private key")
         }
         let used = try SignatureRules.ofCertificate(key, hash: nil, engine: core.engine)
-        let pem = try SigningRequest.pem(names: names, key: publicKey, in: core.engine.context) {
+        let pem = try SigningRequest.pem(names: names, replacing: replaced, key: publicKey, in: core.engine.context) {
             try privateKey.sign($0, algorithm: $1)
         }
         try await core.recordUse(.signedRequest, key.object, used.label, context, principal)
