@@ -1,5 +1,25 @@
 # Adopts a web server, or repairs it. Only a missing credential or a key to import needs the administrator.
 
+# A new credential would undo `kmsctl server remove`, also after a break-in.
+- name: Look for an installed credential
+  ansible.builtin.stat:
+    path: /etc/kms-pkcs11/api-key
+    get_checksum: false
+  register: kms_credential
+- name: Test the installed credential
+  ansible.builtin.command: kmsctl key list --api-key-file /etc/kms-pkcs11/api-key
+  when: kms_credential.stat.exists and inventory_hostname not in kms_reconnect | default('') | string | regex_findall('[\w.-]+')
+  check_mode: false
+  register: kms_credential_test
+  changed_when: false
+  failed_when: false
+- name: Stop for a server that the KMS does not accept
+  ansible.builtin.fail:
+    msg: >-
+      {{ kms_credential_test.stderr }} If this server was removed, delete it from the inventory. If you trust it, run the
+      playbook with -e kms_reconnect={{ inventory_hostname }}.
+  when: kms_credential_test.rc | default(0) != 0
+
 # Adopt tests its changes with handshakes. If a template has removed a line, NGINX starts only after the repair.
 - name: Try to start NGINX
   ansible.builtin.service:
@@ -21,7 +41,8 @@
     # This fails, and changes nothing, if a key must be imported. The server then joins again.
     - name: Repair the server
       ansible.builtin.command:
-        argv: "{{ ['kmsctl', 'nginx', 'adopt', '--yes'] + kms_adopt_options | default([]) }}"
+        argv: "{{ ['kmsctl', 'nginx', 'adopt', '--yes', '--allow-skipped'] + kms_adopt_options | default([]) }}"
+      throttle: 1
       register: kms_repair
       changed_when: true
       failed_when: false
@@ -60,9 +81,11 @@
   block:
     - name: Log in
       ansible.builtin.import_tasks: login.yml
+      throttle: 1
     - name: Create the server file
       ansible.builtin.command:
         argv: [kmsctl, server, add, "--group={{ kms_group }}", --output=-, --, "{{ inventory_hostname }}"]
+      throttle: 1
       delegate_to: "{{ kms_renewer }}"
       environment: "{{ kms_renewer_environment }}"
       register: kms_server_file
@@ -80,11 +103,14 @@
   block:
     - name: Plan the adoption with the server file
       ansible.builtin.import_tasks: plan.yml
-    # Even without a plan, this ends the file's permission to import.
+    # Even without a plan, this ends the file's permission to import. The first server's key becomes the group's.
     - name: Adopt the server
       ansible.builtin.command:
-        argv: "{{ ['kmsctl', 'nginx', 'adopt', '--yes', '/dev/stdin'] + kms_adopt_options | default([]) }}"
+        argv: >-
+          {{ ['kmsctl', 'nginx', 'adopt', '--yes', '/dev/stdin'] + (['--allow-skipped'] if kms_skipped else [])
+             + kms_adopt_options | default([]) }}
         stdin: "{{ kms_server_file.stdout }}"
+      throttle: 1
       register: kms_adoption
       changed_when: kms_adoption.rc == 0 and (kms_must_join or kms_has_plan)
       failed_when: false
@@ -97,11 +123,3 @@
       ansible.builtin.service:
         name: nginx
         state: started
-
-- name: Report the sites whose keys stay on disk
-  ansible.builtin.fail:
-    msg: "Adopt has skipped {{ item.site }}. {{ item.details | join(' ') }}"
-  loop: "{{ kms_skipped | default([]) }}"
-  loop_control:
-    label: "{{ item.site }}"
-  ignore_errors: true

@@ -3,13 +3,17 @@
 kms_renewer: "{{ groups.renewer[0] }}"
 kms_renewer_environment: "{{ hostvars[kms_renewer].kms_environment }}"
 
-# The names of each site, as a certificate spells them.
+# The names of each site, as a certificate spells them. Python's codec `idna` would turn faß into fass, another domain.
 kms_site_names: >-
   {%- set result = [] -%}
   {%- for site in hostvars[kms_renewer].sites -%}
     {%- set names = [] -%}
     {%- for name in ([site] if site is string else site) -%}
-      {%- set _ = names.append(name.lower().rstrip('.').encode('idna').decode()) -%}
+      {%- set labels = [] -%}
+      {%- for label in name.lower().rstrip('.').split('.') -%}
+        {%- set _ = labels.append(label if label.isascii() else 'xn--' ~ label.encode('punycode').decode()) -%}
+      {%- endfor -%}
+      {%- set _ = names.append(labels | join('.')) -%}
     {%- endfor -%}
     {%- set _ = result.append(names) -%}
   {%- endfor -%}

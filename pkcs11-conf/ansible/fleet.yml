@@ -56,8 +56,6 @@
   become: true
   gather_facts: false
   vars_files: [derived.yml]
-  # The first server's key becomes the group's.
-  serial: 1
   tasks:
     - name: Check the names of the sites
       ansible.builtin.import_tasks: names.yml
@@ -176,3 +174,9 @@
           {{ (kms_announced.results | default([]) | selectattr('rc', 'eq', 6) | list
               + kms_ordered.results | default([]) + [kms_sync | default({})])
              | selectattr('rc', 'defined') | rejectattr('rc', 'eq', 0) | list }}
+    - name: Fail for each site whose key stays on disk
+      ansible.builtin.fail:
+        msg: "Adopt has skipped {{ item.site }}. {{ item.details | join(' ') }} If that is intended, add --except to kms_adopt_options."
+      loop: "{{ kms_skipped | default([]) }}"
+      loop_control:
+        label: "{{ item.site }}"

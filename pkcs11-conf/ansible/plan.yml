@@ -2,7 +2,7 @@
 - name: Plan the adoption
   ansible.builtin.command:
     argv: >-
-      {{ ['kmsctl', 'nginx', 'adopt', '--dry-run', '--json'] + (['/dev/stdin'] if kms_server_file.stdout is defined else [])
+      {{ ['kmsctl', 'nginx', 'adopt', '--dry-run', '--json', '--allow-skipped'] + (['/dev/stdin'] if kms_server_file.stdout is defined else [])
          + kms_adopt_options | default([]) }}
     stdin: "{{ kms_server_file.stdout | default(omit) }}"
   check_mode: false
@@ -18,6 +18,6 @@
     kms_is_connected: "{{ kms_dry_run.rc in [0, 5] }}"
     kms_has_plan: "{{ kms_report.notes | length > 0 or 'planned' in kms_report.sites | map(attribute='state') }}"
     kms_skipped: >-
-      {{ kms_report.sites | selectattr('state', 'eq', 'skipped') | rejectattr('details.0', 'match', '--except') | list }}
+      {{ kms_report.sites | selectattr('state', 'eq', 'skipped') | rejectattr('intended', 'defined') | list }}
   vars:
     kms_report: "{{ kms_dry_run.stdout | from_json if kms_dry_run.stdout else {'sites': [], 'notes': []} }}"

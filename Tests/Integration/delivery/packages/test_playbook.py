@@ -226,6 +226,13 @@ def test_several_names(fleet):
     assert fleet.certificate(FIVE[0]) == fleet.certificate("a2.example.com")
 
 
+def test_a_dead_server_and_an_international_name(fleet):
+    dead = fleet.copy / "dead"
+    dead.write_text("[web]\nweb0 ansible_host=0\n")
+    output = fleet.play("-i", dead, "-e", "ansible_become=false", sites=["faß.example.com"], fails=True)
+    assert re.search(r"web0 .* unreachable=1", output) and fleet.certificate("xn--fa-hia.example.com")
+
+
 def test_a_name_stays_text(fleet):
     before = fleet.state()
     for options, name in ((["--limit", "web1"], "x.example.com; root /"), ([], "--force")):
@@ -283,10 +290,14 @@ def test_a_removed_server_after_a_restart_of_kmsd(fleet):
             "kms_endpoint": "https://kms.example.com:8443",
             "kms_ca_file": "/var/lib/kmsd/data/ca.pem",
         }
-        output = fleet.play("-vvv", "--limit", "web2", kms_password="not the $HOME password", fails=True)
+        assert "-e kms_reconnect=web2" in fleet.play("--limit", "web2", kms_password=PASSWORD, fails=True)
+        with pytest.raises(OSError):
+            fleet.serial(web, HOST)
+        reconnect = ("-vvv", "--limit", "web2", "-e", "kms_reconnect=web2")
+        output = fleet.play(*reconnect, kms_password="not the $HOME password", fails=True)
         assert "Show why the login has failed" in output and "not the " not in output
         fleet.variables["kms_password"] = PASSWORD
-        output = fleet.play("-vvv", "--limit", "web2")
+        output = fleet.play(*reconnect)
         assert PAGE in fleet.page(web, HOST)
     journal = output_of(fleet.kms.machine("journalctl", "--all"))
     assert not any(secret in output + journal for secret in fleet.secrets())
@@ -311,8 +322,8 @@ def test_a_skipped_site(fleet):
     renewal = f"/etc/letsencrypt/renewal/{HOOKED}.conf"
     web.shell(f"echo 'renew_hook = cp -r $RENEWED_LINEAGE /srv' >>{renewal}")
     issued = fleet.pebble.issued()
-    output = fleet.play("--limit", "kms,web1", sites=[HOOKED])
-    assert f"Adopt has skipped {HOOKED}" in output and "ignored=1" in output and fleet.pebble.issued() == issued
+    output = fleet.play("--limit", "kms,web1", sites=[HOOKED], fails=True)
+    assert f"Adopt has skipped {HOOKED}" in output and fleet.pebble.issued() == issued
     assert "--accept-loss" in output and changes(output) == {"kms": 0, "web1": 0}
     output = fleet.play("--limit", "web1", sites=[HOOKED], kms_adopt_options=["--accept-loss"])
     assert f"{HOOKED}: adopted" in output and "ignored=0" in output and PAGE in fleet.page(web, HOOKED)
