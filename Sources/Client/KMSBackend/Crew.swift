@@ -41,7 +41,7 @@ package enum Crew {
         var before = sigset_t()
         sigfillset(&all)
         pthread_sigmask(SIG_SETMASK, &all, &before)
-        for _ in 0..<max(0, min(threads, count) - 1) {
+        for _ in 0..<max(0, min(threads, count) - 1) where HostThreads.areAllowed {
             var thread = pthread_t()
             let context = Unmanaged.passRetained(job)
             let code = pthread_create(

@@ -64,7 +64,7 @@ static bool start(struct question *question) {
     return has_started;
 }
 
-int name_lookup(const char *host, bool may_block) {
+int name_lookup(const char *host, bool may_start_thread, bool may_block) {
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) != 0) return -1;
     struct question *question = malloc(sizeof *question + strlen(host) + 1);
@@ -75,7 +75,7 @@ int name_lookup(const char *host, bool may_block) {
     }
     question->pipe = ends[1];
     strcpy(question->host, host);
-    if (start(question)) return ends[0];
+    if (may_start_thread && start(question)) return ends[0];
     if (may_block) {
         look_up(question);
         return ends[0];

@@ -25,3 +25,20 @@ def test_nothing_is_overwritten_by_mistake(binaries, backend, tmp_path):
     )
     assert "--yes" in kmsctl("key", "delete", "guarded", code=64)
     assert backend.server.ask("GET", "transit/keys/guarded")["data"] == before
+
+
+def test_a_certificate_of_a_ca_is_refused_with_the_remedy(binaries, backend, tmp_path):
+    kmsctl = Manager(binaries, backend, tmp_path / "kmsctl")
+    kmsctl.generate("self-made")
+    file = kmsctl.issue("self-made", make_ca(), "a.test", authority=True)
+    assert "basicConstraints=CA:FALSE" in kmsctl("cert", "import", "self-made", "--file", file, code=2)
+
+
+def test_a_revoked_version_stays_revoked(binaries, backend, tmp_path):
+    kmsctl = Manager(binaries, backend, tmp_path / "kmsctl")
+    kmsctl.generate("versions")
+    for _ in range(2):
+        kmsctl("key", "rotate", "versions", "--yes")
+    for version in (2, 1):
+        kmsctl("key", "revoke", f"versions/{version}", "--yes")
+        assert backend.server.ask("GET", "transit/keys/versions")["data"]["min_encryption_version"] == 3

@@ -181,8 +181,12 @@ struct OpenBaoKeyTests {
         try kms.expect("POST $web/rotate once {} -> " + transitKey(versions: 2), returns: "web/2=web") {
             try backend.admin.rotate(wholeKey: "web", deadline: soon).summary
         }
-        try kms.expect(#"POST $web/config {"min_encryption_version":3} -> 204"#) {
+        try kms.expect("GET $web -> $key\n" + #"POST $web/config {"min_encryption_version":3} -> 204"#) {
             try backend.admin.retire(through: KeyID("web/2"), deadline: soon)
+        }
+        // A lower value would let a revoked version sign again.
+        try kms.expect("GET $web -> " + transitKey(versions: 3, #""min_encryption_version":3"#)) {
+            try backend.admin.retire(through: KeyID("web/1"), deadline: soon)
         }
     }
 
@@ -241,6 +245,7 @@ struct OpenBaoKeyTests {
         let end = "; X-Vault-Index: i7; X-Vault-Request: true]"
         try kms.expect(
             """
+            GET $web -> $key
             POST $web/config {"min_encryption_version":2} -> 204 [i7]
             GET /v1/auth/token/lookup-self \(start)await-state\(end) -> 429
             GET /v1/auth/token/lookup-self \(start)await-state\(end) -> 200
@@ -258,6 +263,7 @@ struct OpenBaoKeyTests {
     @Test func vaultGetsOnlyItsIndex() throws {
         try kms.expect(
             """
+            GET $web -> $key
             POST $web/config {"min_encryption_version":2} -> 204 [djE6]
             GET /v1/auth/token/lookup-self [Authorization: Bearer canary-token; X-Vault-Index: djE6; X-Vault-Request: true]
                 -> 200

@@ -167,7 +167,22 @@ extension AzureKeyVault {
         var body = JSONText()
         body.add("attributes") { $0.add("enabled", raw: Array("\(isEnabled)".utf8)) }
         let call = KMSCall(method: .patch, path: Self.path("keys/\(version.text)"), doing: "update \(version.text)")
-        let _: AzureKey = try session.call(call, fields: body, deadline: deadline)
+        do {
+            let _: AzureKey = try session.call(call, fields: body, deadline: deadline)
+        } catch {
+            let command = "set-attributes --enabled \(isEnabled)"
+            throw explained(error, ofKey: version.name, certificateCommand: command, deadline)
+        }
+    }
+
+    /// Key Vault denies every change to a certificate's key, whatever the policy says.
+    private func explained(_ error: BackendError, ofKey name: String, certificateCommand: String, _ deadline: Deadline)
+        -> BackendError
+    {
+        guard (try? key(name, deadline))?.managed == true else { return error }
+        return BackendError(
+            .unsupported, "\(name) is the key of a certificate",
+            remedy: "Run `az keyvault certificate \(certificateCommand) --vault-name VAULT --name \(name)`.")
     }
 
     func delete(_ key: KeyID, deadline: Deadline) throws(BackendError) {
@@ -185,9 +200,14 @@ extension AzureKeyVault {
     }
 
     func delete(wholeKey: String, deadline: Deadline) throws(BackendError) {
-        let path = Self.path("keys/\(try name(ofWholeKey: wholeKey))")
-        try session.call(
-            KMSCall(method: .delete, path: path, doing: "delete \(wholeKey)", isRepeatable: false), deadline: deadline)
+        let name = try name(ofWholeKey: wholeKey)
+        let call = KMSCall(
+            method: .delete, path: Self.path("keys/\(name)"), doing: "delete \(wholeKey)", isRepeatable: false)
+        do {
+            try session.call(call, deadline: deadline)
+        } catch {
+            throw explained(error, ofKey: name, certificateCommand: "delete", deadline)
+        }
     }
 }
 

@@ -78,6 +78,9 @@ extension OpenBaoTransit: KeyAdministration {
     package func retire(through version: KeyID, deadline: Deadline) throws(BackendError) {
         let doing = "retire \(version)"
         let id = try OpenBaoKeyID(version, doing: doing)
+        // Transit would accept a lower value, and let a revoked version sign again.
+        let key = try call("keys/\(id.name)", method: .get, as: OpenBaoKey.self, doing: doing, deadline: deadline)
+        guard id.version >= key.firstForSigning ?? 0 else { return }
         var body = JSONText()
         body.add("min_encryption_version", min(id.version, .max - 1) + 1)
         try order("keys/\(id.name)/config", body, doing: doing, deadline: deadline)

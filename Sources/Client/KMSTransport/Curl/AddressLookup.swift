@@ -58,7 +58,7 @@ final class AddressLookup: Sendable {
     private func lookUp(for endpoint: String, before deadline: Deadline, mayBlock: Bool) throws(TransportError)
         -> String
     {
-        let pipe = name_lookup(host, mayBlock)
+        let pipe = name_lookup(host, HostThreads.areAllowed, mayBlock)
         guard pipe >= 0 else {
             throw TransportError(openFiles: errno, endpoint: endpoint)
                 ?? TransportError(.refused, "\(endpoint): no thread or memory to look up \(host)", wasNeverSent: true)

@@ -7,10 +7,11 @@ internal import KMSSupport
 public func C_Initialize(_ pInitArgs: CK_VOID_PTR?) -> CK_RV {
     Gate.inside {
         report("C_Initialize") { () throws(CKError) in
-            try InitializeArguments.check(pInitArgs)
+            let flags = try InitializeArguments.flags(pInitArgs)
             // For the configuration, OpenSSL's library context and the metadata of all messages.
             guard HostMemory.has(4 << 20) else { throw CKError(CKR_HOST_MEMORY) }
             try Library.shared().initialize()
+            HostThreads.areAllowed = flags & CK_FLAGS(CKF_LIBRARY_CANT_CREATE_OS_THREADS) == 0
         }
     }
 }
@@ -39,8 +40,8 @@ public func C_GetInfo(_ pInfo: CK_INFO_PTR?) -> CK_RV {
 
 /// The optional argument of C_Initialize (section 5.4): we lock with the operating system's mutexes, always.
 enum InitializeArguments {
-    static func check(_ pointer: CK_VOID_PTR?) throws(CKError) {
-        guard let pointer else { return }
+    static func flags(_ pointer: CK_VOID_PTR?) throws(CKError) -> CK_FLAGS {
+        guard let pointer else { return 0 }
         let arguments = UnsafeRawPointer(pointer).loadUnaligned(as: CK_C_INITIALIZE_ARGS.self)
         guard arguments.pReserved == nil else { throw CKError(CKR_ARGUMENTS_BAD) }
         let given = [
@@ -49,7 +50,8 @@ enum InitializeArguments {
         ].count { $0 }
         guard given == 0 || given == 4 else { throw CKError(CKR_ARGUMENTS_BAD) }
         // An application that insists on its own mutexes gets the right to: its threads are pthreads all the same, and
-        // with our own locks the module is as safe. CKF_LIBRARY_CANT_CREATE_OS_THREADS: the module makes none.
+        // with our own locks the module is as safe.
+        return arguments.flags
     }
 }
 

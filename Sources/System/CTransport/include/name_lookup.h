@@ -21,6 +21,6 @@ struct name_lookup_answer {
  * Returns the reading end of a pipe that gets the answer, whole. Who waits no longer closes it. -1: out of descriptors
  * or memory.
  */
-int name_lookup(const char *host, bool may_block);
+int name_lookup(const char *host, bool may_start_thread, bool may_block);
 
 #endif

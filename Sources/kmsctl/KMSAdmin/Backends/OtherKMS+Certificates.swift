@@ -5,6 +5,7 @@ import KMSBackend
 import KMSChains
 import KMSClient
 import KMSModel
+import OpenSSLCrypto
 
 /// These KMSs store a chain with each key version, or no certificates at all.
 extension OtherKMS {
@@ -36,6 +37,7 @@ extension OtherKMS {
                 remedy: "Keep the certificate in a file; see the certificates setting and `cert renew --chain-file`.")
         }
         var chain = try CertificateChain(value: request.value, metadata: request.customMetadata)
+        if let obstacle = obstacle(toStoring: chain) { throw obstacle }
         if chain.notes.site != nil { chain.notes.storedAt = UInt32(clamping: Timestamp.now.seconds) }
         guard let key = try version(ofKey: name, for: chain) else {
             throw CommandFailure(
@@ -101,5 +103,15 @@ extension OtherKMS {
 
     func chainsByVersion(_ name: String) throws -> VersionChains {
         VersionChains(ofKey: name, among: try objects(near: name))
+    }
+}
+
+extension KeyManager {
+    /// Why the KMS would refuse a chain.
+    package func obstacle(toStoring chain: CertificateChain) -> CommandFailure? {
+        guard storesChains, !hasPagedInventory, chain.leaf.isAuthority else { return nil }
+        return CommandFailure(
+            .data, "the certificate has CA:TRUE, and this KMS stores no such certificate with a key",
+            remedy: "Get one without it. With `openssl req -x509`, add: -addext basicConstraints=CA:FALSE")
     }
 }

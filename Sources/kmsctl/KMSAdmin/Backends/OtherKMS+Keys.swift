@@ -92,9 +92,12 @@ extension OtherKMS: KeyManager {
 
     package func plans(for change: KeyChange, keys names: [String], allVersions: Bool) throws -> [KeyChangePlan] {
         let keyName = { (text: String) in self.backend.administration?.keyName(ofVersion: text) ?? text }
-        if case .revoke = change, allVersions, storesChains {
+        if case .revoke = change, storesChains, allVersions || names.allSatisfy({ keyName($0) != $0 }) {
             return try names.map { name in
-                let signing = try chainsByVersion(name).versions.filter { $0.keyOps.contains(.sign) }
+                var versions = try chainsByVersion(keyName(name)).versions
+                // Transit stops a version together with all earlier ones.
+                if !allVersions { versions = try Array(versions.prefix { $0.keyID.text != name }) + [key(name)] }
+                let signing = versions.filter { $0.keyOps.contains(.sign) }
                 return KeyChangePlan(targets: signing.map { KeyTarget(id: $0.keyID.text, name: $0.keyID.text) })
             }
         }
@@ -136,7 +139,7 @@ extension OtherKMS: KeyManager {
         case .softDelete: try administer { try $0.setEnabled(false, wholeKey: key.id, deadline: deadline) }
         case .restore: try administer { try $0.setEnabled(true, wholeKey: key.id, deadline: deadline) }
         case .delete: try administer { try $0.delete(wholeKey: key.id, deadline: deadline) }
-        case .revoke where backend.administration?.keyName(ofVersion: key.id) != nil:
+        case .revoke where storesChains && backend.administration?.keyName(ofVersion: key.id) != nil:
             try administer { try $0.retire(through: KeyID(key.id), deadline: deadline) }
         case .revoke, .scheduleDeletion:
             throw CommandFailure(.refused, "this KMS does not support the change", remedy: "Use `kmsctl key disable`.")

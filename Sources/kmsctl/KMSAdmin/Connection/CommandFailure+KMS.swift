@@ -10,10 +10,16 @@ extension CommandFailure {
         self.init(Code(error.kind), error.message, remedy: remedy(slot.remedies))
         if code == .unreachable { self.remedy = slot.remedies.unavailable }
         if code == .invalidResponse { self.remedy = "Check that the endpoint matches the configured backend." }
-        if slot.group != nil, slot.tls.authorities == nil, error.message.contains("set ca_certs_file") {
+        let isTransit = slot.backend == "openbao"
+        if isTransit, error.message.contains("set ca_certs_file") {
             self.remedy = "For kmsctl, set BAO_CACERT or VAULT_CACERT to that file."
         }
         if let exact = error.remedy { self.remedy = exact }
+        if isTransit, code == .unauthenticated,
+            let variable = ["BAO_TOKEN", "VAULT_TOKEN"].first(where: { Environment.value($0) != nil })
+        {
+            self.remedy = "Check the token in \(variable), if this command uses it. \(self.remedy ?? "")"
+        }
     }
 
     package static func unintelligible(_ doing: String, _ target: Target, cause: (any Error)? = nil) -> CommandFailure {

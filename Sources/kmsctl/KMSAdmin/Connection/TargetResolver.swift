@@ -271,7 +271,7 @@ package struct TargetResolver {
             remedy:
                 "Use that KMS's own tool, or select a Fortanix DSM or kmsd with --slot or --endpoint. Other"
                 + " backends support doctor, config check, nginx, server, site, renewer, cert, agent deploy,"
-                + " agent keyval, and key (without revoke and --group, and only as the destination of copy)."
+                + " agent keyval, and key (without --group, and only as the destination of copy)."
                 + (slot.group == nil ? "" : " For credentials and the audit log, see openbao.md."))
     }
 

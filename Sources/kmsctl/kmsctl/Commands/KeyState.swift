@@ -111,8 +111,11 @@ extension KeyCommand {
     struct Revoke: ParsableCommand {
         static var configuration: CommandConfiguration {
             CommandConfiguration(
-                abstract: "Permanently stop a key from signing and encrypting (kmsd and Fortanix DSM).",
-                discussion: "The key can still verify and decrypt. This does not revoke its certificate at the CA.")
+                abstract: "Permanently stop a key from signing and encrypting.",
+                discussion: """
+                    The key can still verify and decrypt. This does not revoke its certificate at the CA. It needs kmsd or \
+                    Fortanix DSM. With OpenBao and Vault, NAME/VERSION stops an old version and all before it.
+                    """)
         }
 
         @OptionGroup var key: NamedKey
@@ -127,7 +130,7 @@ extension KeyCommand {
         func run() throws { try NameLookup(for: .read, key.options).changing([key.name], revoke) }
 
         private func revoke() throws {
-            let client = try AdminClient.connect(key.options)
+            let client = try key.options.connect(for: .keys(.stop))
             defer { client.close() }
             let change = KeyChange.revoke(isCompromised: compromised)
             try versions.run(change, keys: [key.name], in: client, key.options) { keys in

@@ -186,7 +186,8 @@ def test_certificates(vault, slot):
     with refused(""):
         host.destroy(key=found)
     assert not vault.api.matching(CHANGES)
-    assert "certificate" in slot.kmsctl("key delete www --yes", fails=True)
+    assert "az keyvault certificate delete" in slot.kmsctl("key delete www --yes", fails=True)
+    assert "set-attributes --enabled false" in slot.kmsctl("key disable www --yes", fails=True)
 
 
 @slow
