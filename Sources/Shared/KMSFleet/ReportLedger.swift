@@ -154,7 +154,8 @@ extension ServerReport.Site {
     /// Its texts, its instance, and its places in the ledger's tables.
     fileprivate var estimatedBytes: Int {
         let texts: [String?] = [key, name, serial, publicKey, state, cause]
-        return texts.reduce(768) { $0 + ($1?.utf8.count ?? 0) }
+        let names = (unusedNames ?? []).reduce(0) { $0 + 64 + $1.utf8.count }
+        return texts.reduce(768 + names) { $0 + ($1?.utf8.count ?? 0) }
     }
 }
 

@@ -11,6 +11,7 @@ extension ServerReport {
     /// Holds `maxSites` sites with the longest texts.
     package static var maxBodyBytes: Int { 8_388_608 }
     package static var maxNewNames: Int { 10_000 }
+    package static var maxUnusedNames: Int { 100 }
     package static var maxSecondKMSs: Int { 16 }
     package static var maxUnmanagedKeys: Int { 64 }
     /// From 1970 to the end of the year 9999, so that no sum of times overflows.
@@ -79,6 +80,11 @@ extension ServerReport {
             report.sites[index].serial = try cleanIfAny(site.serial, "sites.\(index).serial")
             report.sites[index].publicKey = try cleanIfAny(site.publicKey, "sites.\(index).public_key")
             report.sites[index].cause = try cleanIfAny(site.cause, "sites.\(index).cause")
+            try Self.check(
+                count: site.unusedNames?.count ?? 0, of: "sites.\(index).unused_names", limit: Self.maxUnusedNames)
+            report.sites[index].unusedNames = try site.unusedNames?.map { name throws(ReportRefusal) in
+                try clean(name, "sites.\(index).unused_names")
+            }
             guard [site.notBefore, site.notAfter, site.provenAt].allSatisfy({ Self.validTimes.contains($0 ?? 0) })
             else {
                 throw .invalid("Field \"sites.\(index)\" has a time that is not between the years 1970 and 9999")

@@ -31,6 +31,8 @@ package struct ServerReport: Codable, Equatable, Sendable {
         package var isUnproven: Bool?
         /// The time of the last such order.
         package var provenAt: Int64?
+        /// The certificate's names that none of the site's `server` blocks has. A full list may lack some.
+        package var unusedNames: [String]?
 
         package init(key: String, name: String, state: String, isFailure: Bool) {
             self.key = key
@@ -53,6 +55,7 @@ package struct ServerReport: Codable, Equatable, Sendable {
             case hasFallback = "fallback"
             case isUnproven = "unproven"
             case provenAt = "proven_at"
+            case unusedNames = "unused_names"
         }
     }
 

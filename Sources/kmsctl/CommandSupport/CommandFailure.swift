@@ -55,7 +55,7 @@ package struct CommandFailure: Error {
         case refusedRevocation
         /// The CA's chain would serve fewer clients than the current one.
         case downgrade
-        /// Doctor reports the step as skipped.
+        /// There is nothing to do, so a step or a site is skipped.
         case notApplicable
     }
 

@@ -28,12 +28,23 @@ package struct SiteReport: Encodable {
         let state: State
         var key: String?
         var details: [String] = []
+        /// True if nobody has asked for a skipped site, and else nil.
+        var intended: Bool?
     }
 
     var sites: [Entry] = []
     var notes: [String] = []
     /// Whether the command has changed anything.
     package var changed: Bool = false
+
+    /// The failure of a command that has left out a part of its work.
+    package var omission: CommandFailure? {
+        let skipped = sites.filter { $0.state == .skipped && $0.intended != true }.map(\.site).unique
+        guard !skipped.isEmpty else { return nil }
+        return CommandFailure(
+            .refused, "\(Output.firstFew(skipped)) \(skipped.count == 1 ? "is" : "are") skipped",
+            remedy: "The reason is above. If that is intended, add --allow-skipped.")
+    }
 
     /// The part of a plan that the result will not repeat. Before a question, it also has what is left out.
     package func preview(beforeQuestion asks: Bool) -> SiteReport {

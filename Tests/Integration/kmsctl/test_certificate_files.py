@@ -21,7 +21,7 @@ def bring(admin, kms, name, tmp_path):
     def bring(content: bytes, *more):
         file = tmp_path / "file.pem"
         file.write_bytes(content)
-        return admin("cert", "import", name, "--file", file, "--group", kms.group, *more)
+        return admin("cert", "import", name, "--file", file, "--group", kms.group, "--without-key", *more)
 
     return bring
 
@@ -31,7 +31,7 @@ def test_success_and_the_same_again(bring, certificate, name):
     assert outcome.code == 0 and outcome.err == "" and name in outcome.out and "CERTIFICATE" in outcome.out
     outcome = bring(certificate.read_bytes(), "--json")
     assert outcome.code == 1 and "already exists" in outcome.error["message"]
-    assert "Choose another name" in outcome.error["remedy"]
+    assert "choose another name" in outcome.error["remedy"]
 
 
 def test_chain_file(bring, admin, certificate, authority, name):

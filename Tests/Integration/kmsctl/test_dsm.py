@@ -52,7 +52,7 @@ key generate pss --type rsa --padding pss --group shop
 key import pkcs1 --file {folder}/rsa.pem --padding pkcs1 --group shop --if-not-exists
 key import e --type hmac --no-hex --file {folder}/hex --group shop
 cert import f --file {folder}/ca.pfx --passphrase-file {password} --manageable --group shop --id 02 --description d
-cert import f --file {folder}/ca.pem --replace --allow-downgrade --state {folder}
+cert import f --file {folder}/ca.pem --replace --allow-downgrade --without-key --state {folder}
 cert import c --file {folder}/ca.pem --replace --chain-file {folder}/chain.crt
 cert request p256-key --domain a.example --output {folder}/csr --api-key-file {api_key}
 site list --group shop --state none

@@ -226,7 +226,9 @@ def test_certificate(admin, kms, authority, name, tmp_path):
     assert view["subject"] == f"CN = {HOST}" and view["not_after"] in admin.done("key", "list", "--all").out
     expired = tmp_path / "expired.pem"
     expired.write_bytes(pem(make_ca().issue(HOST, make_key(), begin=NOW - 2 * DAY, end=NOW - DAY)))
-    outcome = admin.done("cert", "import", name + "-old", "--file", expired, "--group", kms.group)
+    for mistyped in (name + "-old", "p256-key-cert"):
+        assert admin("cert", "import", mistyped, "--file", expired, "--group", kms.group).code == 1
+    outcome = admin.done("cert", "import", name + "-old", "--file", expired, "--group", kms.group, "--without-key")
     assert "the certificate expired on" in outcome.err
 
     chain = tmp_path / "chain.pem"

@@ -115,7 +115,7 @@ def test_layouts(nginx, layout, tmp_path):
     nginx.configure(http(text)).reload()
     assert "certificate deployed" in nginx.deploy()
     assert "certificate unchanged" in nginx.deploy()
-    assert ("serves its certificate" in doctor(nginx, 0)) == (layout != "upstream")
+    assert ("serves its certificate" in doctor(nginx, 0)) == (layout not in ("upstream", "wildcard"))
 
 
 def test_another_server_is_confirmed_only_with_connect(nginx):

@@ -61,11 +61,28 @@ struct KeyFileDeletionTests {
         try admin.adopt()
         try obstacle.change(admin)
         let options = ["--allow-used", "--allow-changed", "--allow-no-backup"]
-        let report = try admin.run(deletion(allowing: options.filter { !obstacle.text.hasSuffix($0) }))
-        admin.expect(report, has: obstacle.text)
-        #expect(admin.exists("a.key"))
+        let refused = try deletion(allowing: options.filter { !obstacle.text.hasSuffix($0) })
+        admin.expect(try admin.run(refused), has: obstacle.text)
+        #expect(admin.exists("a.key") && refused.report.omission != nil)
         try admin.run(deletion(allowing: options.filter(obstacle.text.hasSuffix)))
         #expect(!admin.exists("a.key"))
+    }
+
+    @Test func theOtherUsersAndCopiesOfABoughtCertificatesKeyAreNamed() throws {
+        try admin.write("ssl_cert_file = " + admin.path("a.crt"), to: "/etc/postgresql.conf")
+        try admin.write(admin.read("a.crt") + admin.read("a.key"), to: "/etc/haproxy/www.pem")
+        try admin.write(SimulatedOperator.newKey().pem().text, to: "/etc/haproxy/other.pem")
+        admin.expect(
+            try admin.text(of: admin.adoption()), has: "Warning: /etc/postgresql.conf appears to use its files")
+        try admin.adopt()
+        let report = try admin.run(deletion(allowing: ["--allow-used"]))
+        admin.expect(report, has: "/etc/haproxy/www.pem has one of these private keys too")
+        #expect(!report.contains("other.pem"))
+        let nginx = try admin.web.host().nginx
+        #expect(try KeyCopies.ofServedKeys(nginx) == [admin.path("/etc/haproxy/www.pem")])
+        #expect(try FileUsers.readersOfOutdatedFiles(nginx).isEmpty)
+        try admin.rotate()
+        #expect(try KeyCopies.ofServedKeys(nginx).isEmpty && FileUsers.readersOfOutdatedFiles(nginx).count == 1)
     }
 
     @Test func aFileIsKeptUntilABackupIsTested() throws {

@@ -199,7 +199,7 @@ struct SiteRulesTests {
         #expect(names { $0.severity == .ok } == "dynamic key-file ok")
         #expect(
             names { $0.severity == .warning }
-                == "awaiting-certificate ca-unreachable former-key key-rotated outdated overdue partly-adopted renewal-due unscheduled wrong-name"
+                == "awaiting-certificate ca-unreachable former-key key-rotated outdated overdue partly-adopted renewal-due unscheduled"
         )
         #expect(
             names { $0.has(.affectsClients) }

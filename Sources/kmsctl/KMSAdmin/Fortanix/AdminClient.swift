@@ -257,8 +257,7 @@ package final class AdminClient {
         case (409, _) where refusal == .nameTaken:
             return CommandFailure(
                 .refused, message, cause: cause,
-                remedy: "Choose another name, or use the existing one. Names are unique across all groups."
-                    + (request.method == .put ? " To replace a certificate, use `kmsctl cert import --replace`." : ""))
+                remedy: "Choose another name, or use the existing one. Names are unique across all groups.")
         case (403, .app) where refusal != .voteSuspended:
             return CommandFailure(
                 .refused, message, cause: .denied,

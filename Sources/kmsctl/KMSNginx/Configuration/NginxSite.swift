@@ -14,6 +14,8 @@ package struct NginxSite {
     package let keys: [String]
     /// Host names that select it.
     package let names: [AlternativeName]
+    /// Its `server_name` values as they are written.
+    let patterns: [String]
     /// False for a block that only inherits its certificate, and serves plain HTTP.
     package fileprivate(set) var acceptsTLS: Bool = true
     fileprivate var listeners: [Listener] = []
@@ -103,7 +105,7 @@ extension NginxConfiguration {
                 block: index,
                 certificates: values(of: "ssl_certificate", in: block).map(resolve),
                 keys: values(of: "ssl_certificate_key", in: block),
-                names: names(block))
+                names: names(block), patterns: Array((block.directives["server_name"] ?? []).joined()))
             if httpServers.contains(index), block.directives["listen"]?.joined().contains("quic") != true {
                 site.acceptsTLS = listens(index).contains { parameters[$0.address]?.contains("ssl") == true }
             }

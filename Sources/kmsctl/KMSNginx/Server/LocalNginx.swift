@@ -25,7 +25,9 @@ package struct LocalNginx {
         guard let program = try NginxProgram.installed.get() else {
             throw CommandFailure(
                 .input, "NGINX is not installed",
-                remedy: "Install NGINX, or run this command on the web server, with nginx in PATH.")
+                remedy:
+                    "Install NGINX, or run this command on the web server, with nginx in PATH. Angie needs a link of that name."
+            )
         }
         // As an absolute path, a secret would no longer be recognized.
         if let given, !Redaction.isPath(given) {

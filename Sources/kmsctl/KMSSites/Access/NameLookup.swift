@@ -54,11 +54,13 @@ package struct NameLookup {
     /// The certificates of the site with this name, on this machine or else in the KMS. There is at least one.
     package func sites(named name: String, onlyLocal: Bool = false) throws -> [FoundSite] {
         // A renewal machine needs no NGINX.
-        let nginx = nginxConf == nil && NginxProgram() == nil ? .absent : try LocalNginx(path: nginxConf)
+        let hasNginx = nginxConf != nil || NginxProgram() != nil
+        let nginx = hasNginx ? try LocalNginx(path: nginxConf) : .absent
         do {
             return try Inventory(nginx).sites(named: name).map { .local($0, nginx) }
         } catch let failure as CommandFailure where failure.code == .notFound && !onlyLocal {
-            return try storedSites(named: name, localFailure: failure)
+            let lack = CommandFailure(.notFound, "there is no site \"\(name)\"", remedy: "This machine has no NGINX.")
+            return try storedSites(named: name, localFailure: hasNginx ? failure : lack)
         }
     }
 

@@ -79,10 +79,12 @@ struct AdoptionReport {
             SiteReport.Entry(site: $0, state: .unchanged, details: ["It already uses a key reference or an engine."])
         }
         let skipped = plan.skipped.map {
-            SiteReport.Entry(site: $0.site, state: .skipped, details: [$0.failure.sentence])
+            SiteReport.Entry(
+                site: $0.site, state: .skipped, details: [$0.failure.sentence],
+                intended: $0.failure.cause == .notApplicable ? true : nil)
         }
         let excepted = plan.excepted.map {
-            SiteReport.Entry(site: $0, state: .skipped, details: ["--except leaves it as it is."])
+            SiteReport.Entry(site: $0, state: .skipped, details: ["--except leaves it as it is."], intended: true)
         }
         return finished + skipped + excepted
     }

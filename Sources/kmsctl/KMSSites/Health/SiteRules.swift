@@ -114,7 +114,8 @@ struct SiteRules {
             (steps.isEmpty ? key() ?? store() : nil)
                 ?? finding(
                     .fileMissing, .input, "\(file) is missing, or only a placeholder",
-                    site.hasCombinedFile && site.isManaged ? syncRemedy : "Restore it from a backup.")
+                    site.hasCombinedFile && site.isManaged
+                        ? syncRemedy : "Correct the path in the server block, or restore the file.")
         case .keyMismatch?:
             finding(
                 .keyMismatch, .input, "the key \(site.keyFile) does not match the certificate \(site.certificateFile)",

@@ -85,6 +85,8 @@ package struct Observation {
     var flaw: ChainProblem?
     /// The names of each TLS block that uses its certificate.
     var serverNames: [[AlternativeName]] = []
+    /// The names of the installed certificate that none of these blocks has.
+    var unusedNames: [AlternativeName] = []
 
     // The running NGINX.
     package var served: Served = .unknown("no handshake was made")

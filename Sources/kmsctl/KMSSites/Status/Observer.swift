@@ -215,6 +215,7 @@ package final class Observer {
         guard site.usesKMS, case .ownFiles = seen.use else { return }
         let blocks = inventory.uses.sites(using: site.certificateFile)
         seen.serverNames = blocks.filter(\.acceptsTLS).map(\.names)
+        seen.unusedNames = blocks.unused(of: seen.installed?.names ?? [])
         if let installed = seen.installed, blocks.contains(where: \.acceptsTLS) {
             seen.isUnselectable = blocks.allSatisfy { $0.probe(for: installed) == nil }
         }

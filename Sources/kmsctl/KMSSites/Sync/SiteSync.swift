@@ -51,11 +51,11 @@ package final class SiteSync {
             return status.severity == .failure && !awaitsStart ? status.problem : error
         }
 
-        /// Status fails for these states, so only a run that sees a change warns of it.
+        /// Status fails for this state, so only a run that sees a change warns of it.
         package var warning: CommandFailure? {
             let hasNewState: Bool = status.observation.attempts.state.map { $0 != status.state } ?? false
             let hasChanged: Bool = hasNewState || completed != nil
-            return [.wrongName, .missingName, .formerKey].contains(status.state) && hasChanged && failure == nil
+            return status.state == .formerKey && hasChanged && failure == nil
                 ? status.problem : nil
         }
     }

@@ -134,6 +134,9 @@ struct SyncReporter {
             key: site.key ?? site.name, name: site.title, chain: seen.servedChain ?? placeholder,
             state: status.state.name,
             isFailure: status.severity == .failure, cause: status.problem?.message)
+        if !seen.unusedNames.isEmpty {
+            row.unusedNames = seen.unusedNames.prefix(ServerReport.maxUnusedNames).map { ServerReport.bounded($0.text) }
+        }
         if site.hasOwnCertificate { row.hasOwnCertificate = true }
         // The stored record can be older than the site's last adoption.
         if site.entry != nil { row.isSelfRenewed = site.isRenewedBySync }

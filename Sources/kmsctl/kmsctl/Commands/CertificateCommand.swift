@@ -36,6 +36,8 @@ struct CertificateCommand: ParsableCommand {
         var passphraseFile: String?
         @Flag(help: "Replace the certificate with this name, if there is one.")
         var replace = false
+        @Flag(help: "Store a server's or client's certificate although this KMS lacks its key.")
+        var withoutKey: Bool = false
         @OptionGroup var downgrade: DowngradeOption
         @OptionGroup var place: ChainFileOption
         @OptionGroup var directory: StateOption
@@ -63,6 +65,7 @@ struct CertificateCommand: ParsableCommand {
             guard site.site == nil, subject.store.chainFile == nil else { return try store(new, for: subject) }
             let (view, isChanged) = try options.withKeyManager(.change) { kms -> (KeyView, Bool) in
                 try checkName(for: new, kms)
+                try checkKey(of: new, kms)
                 guard let objectName = kms.certificateName(ofKey: name), objectName != name,
                     let key = try kms.existing(name), key.isPrivateKey, key.name == name
                 else { return try storeObject(new, labeledLike: nil, subject, kms) }
@@ -109,6 +112,21 @@ struct CertificateCommand: ParsableCommand {
             )
         }
 
+        /// A mistyped name or file must not pass for a renewal. A CA's certificate needs no key.
+        private func checkKey(of new: CertificateChain, _ kms: any KeyManager) throws {
+            guard !withoutKey, kms.hasPagedInventory, try kms.existing(name)?.isPrivateKey != true else { return }
+            if let key = try mismatchedKey(for: new, kms) {
+                throw CommandFailure(.refused, mismatch(key), remedy: "Check the file.")
+            }
+            let isAuthority = new.leaf.isAuthority && new.alternativeNames.isEmpty
+            guard !isAuthority, try ownerName(kms).flatMap({ try kms.existing($0) })?.isPrivateKey != true,
+                try !kms.inventory().contains(where: { $0.publicKeyInfo == new.publicKeyInfo })
+            else { return }
+            throw CommandFailure(
+                .refused, "no key in this KMS matches \(file); nothing was stored",
+                remedy: "Check the file, or import its key first. To store the certificate alone, add --without-key.")
+        }
+
         private func storeObject(
             _ new: CertificateChain, labeledLike key: Sobject?, _ subject: CertificateSubject, _ kms: any KeyManager
         ) throws -> (view: KeyView, isChanged: Bool) {
@@ -137,11 +155,12 @@ struct CertificateCommand: ParsableCommand {
             if let label {
                 request.customMetadata = (request.customMetadata ?? [:]).merging([PKCS11Metadata.label: label]) { $1 }
             }
-            let stored = try kms.store(certificate: request, replacing: replace)
-            // A new object can have any name, so a mismatch is no error.
-            if let key = try? mismatchedKey(for: new, kms) {
-                Output.note(
-                    "warning: \(mismatch(key)). Import the key's certificate with --replace --allow-downgrade")
+            let stored: Sobject
+            do {
+                stored = try kms.store(certificate: request, replacing: replace)
+            } catch var failure as CommandFailure where failure.cause == .refusal(.nameTaken) && !replace {
+                failure.remedy = "To replace it, add --replace. Otherwise choose another name."
+                throw failure
             }
             noteRenewal(of: next)
             CertificateSubject.warnIfNotServed(next, key: ownerName(kms) ?? name, kms)

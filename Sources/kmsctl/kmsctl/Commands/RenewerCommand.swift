@@ -180,6 +180,8 @@ struct RenewerCommand: ParsableCommand {
         @Option(help: ArgumentHelp("Group of the web servers.", valueName: "name"), transform: ObjectName.parse)
         var group: String
         @OptionGroup var directory: RenewerStateOption
+        @Flag(help: "Succeed if the group has no renewer.")
+        var ifExists: Bool = false
         @OptionGroup var deletion: DeletionOptions
 
         private struct Result: Encodable {
@@ -192,6 +194,10 @@ struct RenewerCommand: ParsableCommand {
             defer { kms.close() }
             let setup: RenewerSetup = try RenewerSetup(group: group, state: directory.state, kms, options)
             let exists: Bool = setup.exists
+            guard exists || ifExists else {
+                throw CommandFailure(
+                    .notFound, "the group \"\(group)\" has no renewer", remedy: "See `kmsctl server list`.")
+            }
             let host: String? = setup.otherHost
             let sites = try setup.sites().map(\.title)
             let parts = setup.parts.joined(separator: ", ")

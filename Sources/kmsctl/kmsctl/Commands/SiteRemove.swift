@@ -21,6 +21,8 @@ struct SiteRemove: ParsableCommand {
     @OptionGroup var subject: SiteArgument
     @Flag(help: "Remove the site although web servers use it, or might.")
     var force: Bool = false
+    @Flag(help: "Succeed if there is no such site.")
+    var ifExists: Bool = false
     @OptionGroup var deletion: DeletionOptions
 
     private struct Result: Encodable {
@@ -46,6 +48,9 @@ struct SiteRemove: ParsableCommand {
         let kms: any KeyManager = try fleet.kms()
         let damaged: String? = fleet.contents.damaged.first { $0.key == name }?.key
         guard let key = try site?.key ?? damaged ?? keyOfLeftoverChain(kms) else {
+            guard ifExists else {
+                throw CommandFailure(.notFound, "there is no site \"\(name)\"", remedy: "See `kmsctl site list`.")
+            }
             return try Output.show(Result(name: name), changed: false, asJSON: options.json) {
                 Output.printable("There is no site \(name); nothing was changed.")
             }

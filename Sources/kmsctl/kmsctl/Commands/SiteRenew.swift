@@ -4,6 +4,7 @@ import CommandSupport
 import KMSAdmin
 import KMSChains
 import KMSFleet
+import KMSNginx
 import KMSSites
 import OpenSSLCrypto
 
@@ -25,6 +26,8 @@ struct SiteRenew: ParsableCommand {
         help: ArgumentHelp("Remove this name from the site. Repeatable.", valueName: "name"),
         transform: DomainOptions.parse)
     var drop: [AlternativeName] = []
+    @Flag(help: "With --drop, also remove a name that a web server still serves, or might.")
+    var force: Bool = false
     @Flag(help: "Only test the renewal, and store nothing. With Let's Encrypt, use its staging CA.")
     var dryRun: Bool = false
     @OptionGroup var downgrade: DowngradeOption
@@ -82,6 +85,41 @@ struct SiteRenew: ParsableCommand {
                 .refused, "the site would have no name left",
                 remedy: "To delete it, run `kmsctl site remove \(subject.key.shellWord)`.")
         }
+        // A name that is not certified yet, or that a wildcard covers, costs no client.
+        let lost = drop.filter(chain.issuedNames.contains).notCovered(by: settings.names)
+        if !force, !lost.isEmpty { try refuseServed(lost, of: subject) }
         return settings
+    }
+
+    private func refuseServed(_ names: [AlternativeName], of subject: CertificateSubject) throws {
+        let remedy =
+            "Remove it from server_name there, reload NGINX, and run `kmsctl nginx sync`. To drop it anyway, add --force."
+        guard let servers = try subject.servers(serving: names) else {
+            throw CommandFailure(
+                .refused, "this KMS does not know which servers serve \(names.text); nothing was changed",
+                remedy: "If none has it in server_name, add --force.")
+        }
+        guard !servers.isEmpty else { return }
+        throw CommandFailure(
+            .refused, "\(names.text) is still served by \(Output.firstFew(servers)); nothing was changed",
+            remedy: remedy)
+    }
+}
+
+extension CertificateSubject {
+    /// The web servers that have one of these names in a block with this certificate; nil if that is unknown.
+    fileprivate func servers(serving names: [AlternativeName]) throws -> [String]? {
+        let own = localBlocks
+        if let own, own.unused(of: names) != names { return ["this machine"] }
+        // Only a renewer's certificates reach other servers by themselves.
+        guard isRenewedByLocalRenewer else { return [] }
+        guard let servings = try withKMS(.read, { try $0.servings(ofKey: key) }) else { return nil }
+        return servings.filter { serving in
+            // This machine's last report can be older than its configuration.
+            guard serving.site.isInUse, own == nil || serving.host != ServerReport(.server).host else {
+                return false
+            }
+            return !Set(serving.site.unusedNames ?? []).isSuperset(of: names.map(\.text))
+        }.map(\.server).unique
     }
 }

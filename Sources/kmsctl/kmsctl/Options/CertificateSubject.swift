@@ -55,6 +55,12 @@ struct CertificateSubject {
         if case .local(let site, _) = place { site } else { nil }
     }
 
+    /// The blocks that have its certificate, if this machine's NGINX has the site.
+    var localBlocks: [NginxSite]? {
+        guard case .local(let site, let nginx) = place else { return nil }
+        return CertificateUses(nginx.configuration).sites(using: site.certificateFile)
+    }
+
     var stateDirectory: String {
         renewer?.folder.path ?? givenState ?? site?.stateDirectory ?? RenewalState.defaultDirectory
     }

@@ -41,6 +41,8 @@ struct SiteChangeOptions: ParsableArguments {
     var dryRun: Bool = false
     @Flag(name: .shortAndLong, help: "Do not ask for confirmation. Required if standard input is not a terminal.")
     var yes: Bool = false
+    @Flag(help: "Succeed although a site or a file is skipped.")
+    var allowSkipped: Bool = false
 
     /// - Parameter first: a repair without which the plan cannot be made.
     func run(
@@ -48,6 +50,7 @@ struct SiteChangeOptions: ParsableArguments {
         _ plan: (LocalNginx) throws -> any SiteChange
     ) throws {
         Environment.disableCoreDumps()
+        Interruption.explain("interrupted; nothing was changed")
         try LocalNginx(path: nginx.nginxConf).whileLocked { nginx in
             guard access(Path.parent(of: nginx.path), W_OK) == 0 else {
                 throw CommandFailure(
@@ -68,13 +71,19 @@ struct SiteChangeOptions: ParsableArguments {
                 result.text + (dryRun ? "\nThis was a dry run, so nothing was changed." : "")
             }
             if let failure = change.failure { throw failure }
+            if !allowSkipped, let omission = report.omission { throw omission }
         }
     }
 
     /// Returns what is left to print.
     private func confirmAndApply(_ change: any SiteChange, asJSON: Bool) throws -> SiteReport {
-        guard !change.isEmpty else {
+        func apply() throws {
+            Interruption.explain(
+                "interrupted; NGINX keeps its sites, but the change may be half done. Repeat the command.")
             try change.apply()
+        }
+        guard !change.isEmpty else {
+            try apply()
             return change.report
         }
         let preview = change.report.preview(beforeQuestion: !yes)
@@ -84,7 +93,7 @@ struct SiteChangeOptions: ParsableArguments {
             try confirmation.requireTerminal()
             try confirmation.ask(change.question)
         }
-        try change.apply()
+        try apply()
         return change.report.omitting(preview)
     }
 }

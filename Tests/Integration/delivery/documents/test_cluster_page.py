@@ -110,7 +110,7 @@ def test_status_knows_the_snapshots(center):
     center.web.shell("kmsctl nginx sync")
     for machine in (kms, center.web):
         assert re.match(r"warning +app-aserracorp-com", backup_status(machine))
-    assert "start kms-snapshot" in center.web.shell("kmsctl nginx delete-key-files --yes")
+    assert "start kms-snapshot" in center.web.shell("! kmsctl nginx delete-key-files --yes")
     kms.shell("mkdir /var/lib/kms-snapshot/snapshot.unfinished; ! systemctl start kms-snapshot")
     assert backup_status(center.web).startswith("failure")
     assert "renewal   failure" not in kms.shell("kmsctl renewer run; ! kmsctl status")

@@ -52,6 +52,7 @@ def imported(command: str, value: str) -> Callable[[World, Path], tuple[object, 
     def read(world: World, file: Path):
         name = f"file-{secrets.token_hex(6)}"
         options = ("--file", file, "--passphrase-file", world.passphrase, "--group", world.kms.group)
+        options += ("--without-key",) * (command == "cert")
         result = world.kms.run_kmsctl(command, "import", name, *options, check=False)
         if result.returncode != 0:
             assert result.returncode == 2, output_of(result)

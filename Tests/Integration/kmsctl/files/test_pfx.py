@@ -108,7 +108,7 @@ def test_a_certificate_alone(kms, pair, authority, passphrase, name, tmp_path):
     """`cert import` takes it out of a PFX file, and leaves the key where it is."""
     path = by_openssl(*pair, authority.certificate, tmp_path)
     options = ("--file", path, "--passphrase-file", passphrase, "--group", kms.group)
-    said = output_of(kms.run_kmsctl("cert", "import", name, *options))
+    said = output_of(kms.run_kmsctl("cert", "import", name, *options, "--without-key"))
     assert "also holds a private key" in said and "kmsctl key import" in said
     der = run("openssl", "x509", "-in", pair[1], "-outform", "DER").stdout
     assert base64.b64decode(kms.json("key", "show", name)["certificate"]) == der

@@ -72,9 +72,9 @@ def test_a_configured_slot(web, backend):
     web.add_site("ed25519.example", web.pair("ed25519.example", key=ed25519.Ed25519PrivateKey.generate()))
     web.start()
     before = web.snapshot()
-    assert "odd.example: skipped" in web.adopt()
+    assert "odd.example: skipped" in web.adopt(code=1)
     assert web.uses_kms() and web.served("ed25519.example")
-    web.adopt()
+    web.adopt("--allow-skipped")
     web.adopt("--undo")
     assert web.snapshot() == before
     assert "Import" not in web.adopt("--site", HOST)
@@ -129,7 +129,7 @@ def test_configurations_as_people_have_them(web):
     web.adopt(web.enroll(), "--site", HOST.upper())
     assert web.uses_kms() and not web.uses_kms("one.test")
     assert "variable" in web.adopt(web.enroll(), "--site", "variable.test", code=2)
-    output = web.adopt(web.file)
+    output = web.adopt(web.file, "--allow-skipped")
     assert "variable.test: skipped" in output and f"{HOST}: unchanged" in output
     assert output.count("no local handshake") == 1
     assert [name for name in directives if not web.uses_kms(f"{name}.test")] == ["variable"]
@@ -199,7 +199,7 @@ def test_key_files_are_deleted_only_if_nothing_is_lost(web):
     web.kms.run_kmsctl("key", "disable", key, "--yes")
     assert "disabled" in web("delete-key-files", "--yes", "--allow-no-backup", code=1)
     web.kms.run_kmsctl("key", "enable", key)
-    web("delete-key-files", "--yes", "--allow-no-backup")
+    web("delete-key-files", "--yes", "--allow-no-backup", code=1)
     assert {file.stem for file in web.root.glob("*.key")} == {"changed.test", "used.test"}
     refusal = web.adopt("--undo", code=2)
     assert "is gone" in refusal and "--site" in refusal
@@ -280,7 +280,9 @@ def test_a_deleted_key_has_left_its_chain_in_another_group(web):
     web.add_site("left.example.com", files)
     web.start()
     web.kms.run_kmsctl("group", "create", f"{web.name}-other")
-    web.kms.run_kmsctl("cert", "import", "left-example-com-cert", "--file", files[1], "--group", f"{web.name}-other")
+    web.kms.run_kmsctl(
+        "cert", "import", "left-example-com-cert", "--without-key", "--file", files[1], "--group", f"{web.name}-other"
+    )
     advice = re.search(r"run: kmsctl (key delete \S+)", web.adopt(web.enroll()))[1]
     web.kms.run_kmsctl(*advice.split(), "--yes")
     web.adopt(web.enroll())

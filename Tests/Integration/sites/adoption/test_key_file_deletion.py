@@ -3,6 +3,7 @@
 import itertools
 import os
 import shutil
+import signal
 import struct
 import subprocess
 import time
@@ -45,7 +46,7 @@ def test_each_user_of_a_file_is_named(web):
     reference = web.root / "kms/mail-test.pem"
     for file in users:
         file.write_text(f"key = {key}\nother_key = {reference}\n")
-    assert f"{clause} it" in web("delete-key-files", "--yes", "--allow-no-backup") and key.exists()
+    assert f"{clause} it" in web("delete-key-files", "--yes", "--allow-no-backup", code=1) and key.exists()
     assert f"{clause} {reference}" in web("adopt", "--undo", "--dry-run")
     web("delete-key-files", "--yes", "--allow-no-backup", "--allow-used")
     assert not key.exists()
@@ -69,7 +70,9 @@ def test_the_usual_places_need_no_option(web):
     web.nginx.wrap(*own_etc)
     web.start()
     run(*own_etc, *web.command("adopt", web.enroll(), "--yes"), env=web.env)
-    output = output_of(run(*own_etc, *web.command("delete-key-files", "--yes", "--allow-no-backup"), env=web.env))
+    output = output_of(
+        run(*own_etc, *web.command("delete-key-files", "--yes", "--allow-no-backup", "--allow-skipped"), env=web.env)
+    )
     assert [place for place in places if (etc / place).exists()] == ["nginx/ssl/b.key"], output
     assert "/etc/mail.conf appears to use it" in output and "could not cover" not in output
 
@@ -94,7 +97,7 @@ def test_a_file_that_changes_during_the_question_is_kept(web):
         changed.write_bytes(web.pair("new")[0].read_bytes())
         os.write(ours, b"y\n")
         output = process.communicate(timeout=PATIENCE)[0].decode()
-    assert process.returncode == 0 and "--allow-changed" in output
+    assert process.returncode == 1 and "--allow-changed" in output
     assert changed.exists() and not other.exists()
     assert f"still on disk: {changed}" in output_of(web.doctor())
     web("delete-key-files", "--yes", "--allow-no-backup", "--allow-changed")
@@ -102,10 +105,27 @@ def test_a_file_that_changes_during_the_question_is_kept(web):
 
 
 @kmsd
+def test_ctrl_c_says_what_has_happened(web):
+    key = add_site(web, "site")
+    adopt(web)
+    ours, theirs = os.openpty()
+    web.callback(os.close, ours)
+    command = web.command("delete-key-files", "--allow-no-backup")
+    with subprocess.Popen(command, env=web.env, stdin=theirs, stderr=theirs) as process:
+        os.close(theirs)
+        for text in (b"Continue?", b"interrupted; nothing was changed"):
+            seen = b""
+            while text not in seen:
+                seen += os.read(ours, 4096)
+            process.terminate()
+    assert process.returncode == -signal.SIGTERM and key.exists()
+
+
+@kmsd
 def test_a_file_is_kept_until_a_tested_backup_has_its_key(web):
     key = add_site(web, "site")
     adopt(web)
-    assert "kmsd test-backup" in web("delete-key-files", "--yes") and key.exists()
+    assert "kmsd test-backup" in web("delete-key-files", "--yes", code=1) and key.exists()
     adopted = int(time.time())
     wait_until(lambda: int(time.time()) > adopted, "the next second")
     web.back_up_kms()
@@ -121,7 +141,7 @@ def test_another_kms_reports_no_backup(web, backend):
     key = add_site(web, "site")
     web.start()
     web.adopt()
-    assert "cannot see whether the KMS has a backup" in web("delete-key-files", "--yes") and key.exists()
+    assert "cannot see whether the KMS has a backup" in web("delete-key-files", "--yes", code=1) and key.exists()
     assert "Next, replace the imported keys" in web("delete-key-files", "--yes", "--allow-no-backup")
     assert not key.exists()
 
@@ -167,7 +187,7 @@ def test_killed_at_any_step(web, call):
         assert ("still on disk" in output_of(web.doctor())) == has_key, step
         if has_key:
             user = written(web.settings.parent / "user.conf", f"key {link}".encode())
-            web("delete-key-files", "--yes", "--allow-no-backup")
+            web("delete-key-files", "--yes", "--allow-no-backup", code=1)
             assert files() == {file, link} and link.read_bytes() == content
             user.unlink()
             assert is_killed(step)

@@ -159,7 +159,7 @@ def test_uacme_renews_with_the_same_key(server):
 def test_the_snakeoil_pair_is_generated_again(server):
     (advice,) = [line for line in server.adopt("").splitlines() if "needs no protection" in line]
     server.adopt(advice.split("anyway, add ")[1].removesuffix("."))
-    server("kmsctl nginx delete-key-files --yes --allow-no-backup")
+    server("kmsctl nginx delete-key-files --yes --allow-no-backup --allow-skipped")
     server("DEBIAN_FRONTEND=noninteractive dpkg-reconfigure ssl-cert")
     server("make-ssl-cert generate-default-snakeoil --force-overwrite")
     assert all(server.served(name) for name in ("unknown.test", "certbot.test", *FILES))

@@ -106,7 +106,7 @@ def test_certificates_that_share_a_key_line(web):
         written(web.root / "sites" / name, f"server {{ {block} }}".encode())
     replace(web, "b.test", key, files["b.test"][1], end=NOW + 30 * DAY)
     web.nginx.reload()
-    assert "a.test, b.test: skipped" in web.adopt(web.enroll()) and not web.uses_kms("a.test")
+    assert "a.test, b.test: skipped" in web.adopt(web.enroll(), code=1) and not web.uses_kms("a.test")
     web.adopt(web.enroll(), "--no-renewal")
     new = replace(web, "b.test", key, files["b.test"][1], begin=NOW)
     replace(web, "a.test", make_key(), files["a.test"][1])

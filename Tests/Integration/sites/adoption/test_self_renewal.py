@@ -57,6 +57,9 @@ def test_a_failed_command_fails_status_until_the_cure(web, pebble, options):
     web("sync", "--site", HOST)
     output = kmsctl(web, "status", code=2)
     assert f"connection for {OTHER}:" in output and "above" not in output
+    block = web.root / "sites" / HOST
+    block.write_text(block.read_text().replace(OTHER, ""))
+    web.nginx.reload()
     kmsctl(web, *advice(output, "--drop"))
     kmsctl(web, "status")
 

@@ -302,7 +302,7 @@ def test_commands_find_the_only_group(binaries, single_vault, tmp_path):
     admin("key", "rotate", "found", **plain | {"KMSCTL_GROUP": "only"})
     assert "KMSCTL_GROUP" in admin("cert", "rollback", "--site", HOST, code=5, **plain)
     assert "there is no site" in admin("site", "rotate", HOST, "--group", "only", code=5, **plain)
-    assert "There is no site" in admin("site", "remove", HOST, "--group", "only", "--yes", **plain)
+    assert "There is no site" in admin("site", "remove", HOST, "--group", "only", "--yes", "--if-exists", **plain)
     admin("server", "remove", "other", "--yes", **plain)
     admin("key", "rotate", "found", **plain)
 

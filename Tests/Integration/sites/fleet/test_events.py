@@ -258,10 +258,10 @@ def test_a_name_that_the_certificate_lacks(group, is_copy):
     names = NEW if is_copy else f"{HOST} {NEW} localhost 10.0.0.1 web1.internal"
     block.write_text(text * is_copy + text.replace(f"server_name {HOST}", f"server_name {names}"))
     web.nginx.reload()
-    command = advised(assert_noticed(group, NEW), "site add")
+    command = advised(assert_noticed(group, NEW, sync_code=2), "site add")
     assert command[2:] == [HOST, NEW] and NEW in output_of(web.doctor())
     run(group.binaries.kmsctl, *command, "--wait=0s", group.state, env=group.env, check=False)
-    web("sync")
+    web("sync", code=2)
     renewer(group, "renewer", "run")
     assert_healthy(group)
     web.served(NEW)

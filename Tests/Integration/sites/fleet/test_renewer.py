@@ -172,7 +172,7 @@ def test_two_groups_and_removal(host):
 
     remove = ["renewer", "remove", "--group", "shop", "--state", host.state, "--yes"]
     assert host.json(*remove) == {"group": "shop", "unrenewed_sites": ["shop.example.com"], "changed": True}
-    assert not host.json(*remove)["changed"]
+    assert "has no renewer" in host(*remove, code=5) and not host.json(*remove, "--if-exists")["changed"]
     assert len(list(host.state.iterdir())) == 1 and "shop-renewer" not in host.objects()
     assert [app["name"] for app in host.json("app", "list")] == ["web-renewer"]
     assert "renewed" in host.renew("--site", "www.example.com", "--force")

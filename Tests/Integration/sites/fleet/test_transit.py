@@ -181,6 +181,6 @@ def test_removal(cluster):
     assert cluster.events() == {WWW: "unchanged"}
     removal = f"kmsctl renewer remove --group transit {STATE} --yes --json"
     assert json.loads(cluster("renewer", f"{removal} 2>/dev/null"))["unrenewed_sites"] == [WWW]
-    assert not json.loads(cluster("renewer", removal))["changed"]
+    assert not json.loads(cluster("renewer", f"{removal} --if-exists"))["changed"]
     assert "no renewer" in cluster("web", f"{SYNC} || :; kmsctl nginx status", code=None)
     assert "301" in cluster.answer(WWW)
