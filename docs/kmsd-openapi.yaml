@@ -2877,6 +2877,7 @@ components:
               behind: { type: array, items: { type: string }, description: Up to five servers that are not current }
               problem: { type: string }
               proven_at: { type: integer, description: When each name last passed a challenge in one order }
+              unused_names: { type: array, maxItems: 100, items: { type: string }, description: The certificate's names that no server block has }
               compromised_at: { type: integer, description: When one of its keys was last declared stolen }
               is_unproven: { type: boolean, description: The renewer has not tested the renewal yet }
               troubles: { type: array, items: { type: string }, description: IDs from `site_troubles` }
@@ -3340,6 +3341,7 @@ components:
       properties:
         dns_names: { type: array, maxItems: 100, items: { type: string, example: www.example.com } }
         ip_addresses: { type: array, maxItems: 100, items: { type: string, example: 192.0.2.1 } }
+        replaces: { type: string, format: byte, description: A certificate in DER whose subject the CSR keeps }
     CSR:
       type: object
       required: [csr]
