@@ -52,7 +52,7 @@ package struct BackupTest {
         if standing == .current {
             try TestedMasterKey(in: live).record(
                 id: restored.masterKey.id(in: ProcessContext.get()), isElsewhere: isElsewhere)
-            KeyFolder(of: live).takeKeyOfDataDirectory(tell: tell)
+            KeyFolder(of: live).takeKeyOfDataDirectory(tested: restored.masterKey, tell: tell)
         }
         return (restored, standing)
     }

@@ -61,12 +61,13 @@ package struct KeyFolder {
     }
 
     /// Moves the key that an earlier release kept in the data directory. A copy of that directory may be the operator's
-    /// only backup, so the caller must know that a saved copy of the key has passed the test.
+    /// only backup, so only the key moves whose saved copy has passed the test.
     ///
     /// The key is on the disk in both places before the link replaces it, so the next call finishes an interrupted one.
-    package func takeKeyOfDataDirectory(tell: (String) -> Void) {
-        do throws(StartError) {
+    package func takeKeyOfDataDirectory(tested key: MasterKey, tell: (String) -> Void) {
+        do {
             guard Path.link(at: directory.masterKeyFile) == nil,
+                try MasterKeyFile.read(directory.masterKeyFile)?.id == key.id(in: ProcessContext.get()),
                 let text = try MasterKeyFile.content(directory.masterKeyFile)
             else { return }
             let file = try store(text)

@@ -53,7 +53,7 @@ package struct DataStore: Sendable {
         }
         found = try directory.settle(found, after: replacement, tell: tell)
         RetiredKeys(of: directory).encryptLeftovers(under: found.key, tell: tell)
-        if isTested { KeyFolder(of: directory).takeKeyOfDataDirectory(tell: tell) }
+        if isTested { KeyFolder(of: directory).takeKeyOfDataDirectory(tested: found.key, tell: tell) }
         FormatMark(of: found, directory)?.set()
         let store = DataStore(
             pool: pool, masterKey: found, keys: keys, revocationFile: RevocationFile(of: directory, keys.revocations))

@@ -231,7 +231,7 @@ def test_undo_lists_and_closes_keys_that_left_the_group(kms, web):
     assert [line.split('"')[1] for line in lines if line.startswith("still open:")] == ["copy", "deleted", "moved"]
     allow_export(kms, "--all", status=64)
     allow_export(kms, "--all", "--undo", "--key", "copy", status=64)
-    assert allow_export(kms, "--undo", "--all")[2] == "keys:           3 changed, 0 unchanged"
+    assert "keys:           3 changed, 0 unchanged" in allow_export(kms, "--undo", "--all")
     for name, status in {"site": 403, "moved": 403, "copy": 403, "exportable": 200}.items():
         export(admin, name, status)
     admin.close()

@@ -55,7 +55,7 @@ def test_status_warns_until_the_current_copy_has_passed(kms):
 
     kms.stop()
     shutil.rmtree(kms.data)
-    assert "the master key, if you rotated it" in kmsd(kms, "restore", "--master-key-file=old.key", "old")
+    assert "test-backup with your copy of the master key" in kmsd(kms, "restore", "--master-key-file=old.key", "old")
     kms.start()
     assert warns(kms)
     assert "has another master key" in prove(kms, "new", "new.key") and warns(kms)
