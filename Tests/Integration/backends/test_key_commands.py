@@ -221,13 +221,12 @@ def test_replace_a_certificate(kmsctl, binaries, backend, name, tmp_path):
 
 
 @kmsd
-def test_a_first_certificate_for_another_key_can_be_corrected(kmsctl, name, tmp_path):
+def test_a_first_certificate_for_another_key_is_refused(kmsctl, name, tmp_path):
     kmsctl.generate(name)
     (tmp_path / "other.crt").write_bytes(pem((ca := make_ca()).issue("other.example.com", make_key())))
     command = ["cert", "import", f"{name}-cert", "--manageable", "--file"]
-    warning, remedy = kmsctl(*command, tmp_path / "other.crt"), ["--replace", "--allow-downgrade"]
-    assert "not a certificate for the key" in warning and " ".join(remedy) in warning
-    assert "not a certificate" not in kmsctl(*command, kmsctl.issue(name, ca, HOST), *remedy)
+    assert "not a certificate for the key" in kmsctl(*command, tmp_path / "other.crt", status=1)
+    kmsctl(*command, kmsctl.issue(name, ca, HOST))
     deploy(kmsctl, name, tmp_path / "site.pem")
 
 

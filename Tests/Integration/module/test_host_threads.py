@@ -1,5 +1,6 @@
 """A program that forbids threads gets none."""
 
+import socket
 import sys
 
 import pytest
@@ -13,13 +14,14 @@ session, slots, count = ctypes.c_ulong(), (ctypes.c_ulong * 64)(), ctypes.c_ulon
 assert module.C_Initialize((ctypes.c_ulong * 6)(0, 0, 0, 0, int(sys.argv[2]), 0)) == 0
 assert module.C_GetSlotList(1, slots, ctypes.byref(count)) == 0
 assert module.C_OpenSession(ctypes.c_ulong(slots[0]), ctypes.c_ulong(4), None, None, ctypes.byref(session)) == 0
-assert module.C_Login(session, ctypes.c_ulong(1), pin, ctypes.c_ulong(len(pin))) == 0
+module.C_Login(session, ctypes.c_ulong(1), pin, ctypes.c_ulong(len(pin)))
 """
 
 
 @pytest.mark.parametrize("is_forbidden", [False, True])
 def test_a_name_lookup_obeys_the_flag(binaries, kms, tmp_path, is_forbidden):
-    settings = {"FORTANIX_API_ENDPOINT": kms.url.replace("127.0.0.1", "localhost"), "SSL_CERT_FILE": str(kms.ca_file)}
+    """`localhost` needs no lookup. The login fails, because kmsd listens only there."""
+    settings = {"FORTANIX_API_ENDPOINT": kms.url.replace("127.0.0.1", socket.gethostname())}
     strace = ("strace", "--output", tmp_path / "calls", "--trace=clone,clone3")
     environment = clean_environment(FORTANIX_API_KEY=kms.api_key, **settings)
     run(*strace, sys.executable, "-c", HOST, binaries.module, int(is_forbidden), env=environment)

@@ -92,7 +92,12 @@ extension OtherKMS: KeyManager {
 
     package func plans(for change: KeyChange, keys names: [String], allVersions: Bool) throws -> [KeyChangePlan] {
         let keyName = { (text: String) in self.backend.administration?.keyName(ofVersion: text) ?? text }
-        if case .revoke = change, storesChains, allVersions || names.allSatisfy({ keyName($0) != $0 }) {
+        if case .revoke = change {
+            guard storesChains, allVersions || names.allSatisfy({ keyName($0) != $0 }) else {
+                let version = storesChains ? " For an old version, specify NAME/VERSION." : ""
+                throw CommandFailure(
+                    .input, "revoking a key requires Fortanix DSM or kmsd", remedy: "Use `kmsctl key disable`." + version)
+            }
             return try names.map { name in
                 var versions = try chainsByVersion(keyName(name)).versions
                 // Transit stops a version together with all earlier ones.

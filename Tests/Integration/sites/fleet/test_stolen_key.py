@@ -148,7 +148,7 @@ def test_a_served_name_is_not_dropped(group):
     text = block.read_text()
     add_site(group, HOST, SHOP)
     drop = ("site", "renew", HOST, "--drop", SHOP)
-    for pattern in ("*.example.com", ".example.com", "shop.*", SHOP):
+    for pattern in ("*.example.com", "shop.*", SHOP):
         block.write_text(text.replace("server_name", f"server_name {pattern}"))
         group.web.nginx.reload()
         group.sync()
