@@ -2787,7 +2787,7 @@ components:
         version: { $ref: '#/components/schemas/ReportText' }
         sites: { type: array, maxItems: 5000, items: { $ref: '#/components/schemas/ReportedSite' } }
         challenges: { $ref: '#/components/schemas/ReportedChallenges' }
-        problem: { $ref: '#/components/schemas/ReportText' }
+        problem: { allOf: [ { $ref: '#/components/schemas/ReportText' } ], description: A failure that `findings` may lack. Only 0.5.0 and earlier send it. }
         starts: { type: boolean, description: Whether NGINX would start again. Absent if that was not tested. }
         second_kms: { $ref: '#/components/schemas/SecondKMSs' }
         unmanaged_keys: { $ref: '#/components/schemas/UnmanagedKeys' }
@@ -2904,7 +2904,7 @@ components:
               sites: { $ref: '#/components/schemas/StandingCounts' }
               not_after: { $ref: '#/components/schemas/UnixTime' }
               challenges: { $ref: '#/components/schemas/ReportedChallenges' }
-              problem: { type: string }
+              problem: { type: string, description: Its first failure that concerns no single site }
               starts: { type: boolean, description: Whether its NGINX would start again }
               second_kms: { $ref: '#/components/schemas/SecondKMSs' }
               unmanaged_keys: { $ref: '#/components/schemas/UnmanagedKeys' }

@@ -59,3 +59,15 @@ struct NginxSiteTests {
         #expect(#expect(throws: NginxConfiguration.Failure.self) { try read("include broken;") }?.isSyntax == true)
     }
 }
+
+struct EngineKeyTests {
+    @Test(arguments: [
+        ("engine:pkcs11:label_a%20b=c", "a%20b=c"), ("engine:pkcs11:slot_1-label_www", "www"),
+        ("engine:pkcs11:pkcs11:token=t;object=a%20b;pin-value=1", "a b"), ("store:pkcs11:object=www", "www"),
+        ("store:kms:a%20b", "a%20b"), ("engine:pkcs11:id_01", nil),
+    ])
+    func theLabelIsTheProviders(argument: String, label: String?) throws {
+        let key = try #require(EngineKey(argument))
+        #expect(key.label == label && key.hasPIN == argument.contains("pin-") && !key.title.contains("pin-"))
+    }
+}

@@ -75,10 +75,11 @@ struct ServerReportTests {
         }
         let recent = try StoredReport(report, at: 1_300).text(maxBytes: 1_000)
         #expect(read(recent).report == report && read(recent).time == 1_000)
-        #expect(read(recent, as: .renewer).report.problem == "its report is invalid")
-        #expect(read("{}").report.problem == "its report is invalid")
+        #expect(read(recent, as: .renewer).report.findings?.map(\.detail) == ["its report is invalid"])
+        #expect(read("{}").report.findings?.map(\.detail) == ["its report is invalid"])
         #expect(
-            try read(StoredReport(report, at: 1_301).text(maxBytes: 1_000)).report.problem?.contains("clock") == true)
+            try read(StoredReport(report, at: 1_301).text(maxBytes: 1_000)).report.findings?.first?.detail.contains(
+                "clock") == true)
     }
 
     @Test func onlyAUsersOwnObjectNamesTheRenewer() throws {

@@ -1,3 +1,5 @@
+package import KMSTransport
+
 /// Why a KMS did not do what it was asked. `message` is the KMS's or the transport's own sentence, for the log.
 package struct BackendError: Error, Sendable, CustomStringConvertible {
     package enum Kind: Sendable {
@@ -49,6 +51,7 @@ package struct BackendError: Error, Sendable, CustomStringConvertible {
     package var remedy: String?
     /// Set if another node may serve the request.
     package var refusal: NodeRefusal?
+    package var tlsFailure: TLSFailure?
     /// The response's Retry-After, in seconds.
     package var retryAfterSeconds: Int?
 

@@ -59,7 +59,7 @@ package struct FleetJudgement: Sendable {
             guard shared.site.isInUse else { return }
             let standing = view.standing(of: shared.site, key: key, on: machine)
             row.sites.add(standing)
-            if let key { tallies[key].add(shared, standing, of: server) }
+            if let key { tallies[key].add(shared.site, standing, of: server) }
             let chain: FleetInventory.Chain? = key.flatMap { view.inventory.keys[$0].chain }
             if let expiry = shared.site.notAfter, chain?.isPlaceholder(shared.site) != true {
                 row.not_after = min(row.not_after ?? expiry, expiry)
@@ -108,7 +108,7 @@ package struct FleetJudgement: Sendable {
         row.is_silent = machine.isSilent
         row.predates_restore = machine.report?.header.predates_restore
         row.challenges = machine.report?.header.challenges
-        row.problem = machine.report?.header.problem
+        row.problem = machine.report?.problem
         // The findings name the sites of all groups.
         if machine.groups.allSatisfy(view.isVisible) {
             row.findings = machine.report?.header.findings

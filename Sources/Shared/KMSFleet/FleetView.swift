@@ -76,15 +76,7 @@ package struct FleetView {
 
     func standing(of site: ServerReport.Site, key: Int?, on machine: Machine) -> FleetTable.Serving.Standing {
         if machine.isSilent { return .silent }
-        if site.isFailure { return .failing }
-        guard machine.role == .server, let key, let chain = inventory.keys[key].chain, !chain.isPlaceholder,
-            let serial = site.serial
-        else { return .current }
-        // Private CAs reuse serial numbers.
-        let expiry: Int64 = chain.validity.upperBound
-        if serial == chain.serial, site.notAfter ?? expiry == expiry { return .current }
-        let isAhead: Bool = site.notBefore ?? 0 >= chain.validity.lowerBound || site.notAfter ?? 0 > expiry
-        return site.hasOwnCertificate == true && isAhead ? .current : .stale
+        return site.standing(beside: machine.role == .server ? key.flatMap { inventory.keys[$0].chain } : nil)
     }
 
     /// What the web servers have reported for a key.
@@ -112,5 +104,17 @@ package struct FleetView {
             }
         }
         return found
+    }
+}
+
+extension ServerReport.Site {
+    func standing(beside chain: FleetInventory.Chain?) -> FleetTable.Serving.Standing {
+        if isFailure { return .failing }
+        guard let chain, !chain.isPlaceholder, let serial else { return .current }
+        // Private CAs reuse serial numbers.
+        let expiry: Int64 = chain.validity.upperBound
+        if serial == chain.serial, notAfter ?? expiry == expiry { return .current }
+        let isAhead: Bool = notBefore ?? 0 >= chain.validity.lowerBound || notAfter ?? 0 > expiry
+        return hasOwnCertificate == true && isAhead ? .current : .stale
     }
 }

@@ -37,10 +37,10 @@ struct SiteTally {
     }
 
     /// A server's entries must be added in succession. With several for one key, it has the worst standing.
-    mutating func add(_ shared: SharedSite, _ standing: FleetTable.Serving.Standing, of server: Server) {
-        if reportedName == nil { reportedName = shared.site.name }
-        certificate.add(shared.site, ofServer: server.name)
-        if shared.site.hasOwnCertificate != true, let adopter = key.chain?.adoptedBy, adopter != server.name {
+    mutating func add(_ site: ServerReport.Site, _ standing: FleetTable.Serving.Standing, of server: Server) {
+        if reportedName == nil { reportedName = site.name }
+        certificate.add(site, ofServer: server.name)
+        if site.hasOwnCertificate != true, let adopter = key.chain?.adoptedBy, adopter != server.name {
             hasFollower = true
         }
         let previous: FleetTable.Serving.Standing? = latest?.server == server.number ? latest?.standing : nil

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import FoundationEssentials
 
-/// A report in a KMS that only stores it. The sender supplies the time, and the reader checks everything.
+/// A report in a KMS that only stores it. The sender adds the KMS's time, and the reader checks everything.
 package struct StoredReport: Codable, Sendable {
     package private(set) var time: Int64
     package private(set) var report: ServerReport
@@ -21,12 +21,12 @@ package struct StoredReport: Codable, Sendable {
             stored.time > 0, let checked = try? stored.report.checked(replacing: isDeceptive)
         else {
             self.init(ServerReport(role, host: String(host.prefix(64)), version: ""), at: now)
-            report.problem = "its report is invalid"
+            report.addFailure("its report is invalid")
             return
         }
         self.init(checked, at: min(stored.time, now))
         // Such a report would never become old.
-        if stored.time > now + FleetClock.reportInterval { report.problem = "its clock is ahead of this machine's" }
+        if stored.time > now + FleetClock.reportInterval { report.addFailure("its clock is ahead of the KMS's") }
     }
 
     /// The JSON, with as many sites as fit. A sender lists its failures first.
@@ -37,9 +37,8 @@ package struct StoredReport: Codable, Sendable {
             guard data.count > maxBytes, !part.report.sites.isEmpty else {
                 return String(decoding: data, as: UTF8.self)
             }
+            if part.report.sites.count == report.sites.count { part.report.addTruncation(of: report.sites.count) }
             part.report.sites.removeLast(part.report.sites.count / 10 + 1)
-            part.report.problem =
-                report.problem ?? "the report has only \(part.report.sites.count) of its \(report.sites.count) sites"
         }
     }
 }

@@ -77,6 +77,7 @@ package final class FallbackSlot {
     }
 
     /// Makes and verifies each signature that TLS can ask of the key. Returns the key's name in the fallback.
+    /// While the first KMS is down, its `binding` is unknown, so every signature is tested.
     @discardableResult
     package func testSignatures(ofKey name: String, publicKey: [UInt8], binding: AlgorithmBinding?) throws -> String {
         let key = try key(named: name, publicKey: publicKey, binding: binding)

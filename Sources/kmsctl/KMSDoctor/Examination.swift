@@ -12,45 +12,43 @@ extension Diagnosis {
         _ options: ConnectionOptions, keys: [String], keyFiles: [String], nginxConfiguration: String?,
         hasScratch: Bool = false
     ) {
-        func readNginx() -> Result<NginxSetup, NginxConfiguration.Failure> {
-            Result { () throws(NginxConfiguration.Failure) in try NginxSetup(path: nginxConfiguration, options: options)
-            }
-        }
-        var nginx = readNginx()
-        if nginxConfiguration == nil { unitVariables = NginxVariables.adoptIfNeeded(options, nginx: try? nginx.get()) }
-        if !unitVariables.isEmpty { nginx = readNginx() }
-        let setup = try? nginx.get()
-        if let setup, NginxSetup.usesModuleSettings(options), options.slot == nil {
-            credentialRemedy = LocalNginx(setup.configuration, program: setup.program).credentialRemedy
-        }
-        references = ReferenceFile.all(keyFiles: keyFiles, nginx: setup)
-        if keys.isEmpty, !hasScratch, Self.isOnlyRenewer(options, nginx: setup) {
+        let isRequested = nginxConfiguration != nil
+        let coversNginx = isRequested || options.areOfModule
+        let unreadable = readNginx(nginxConfiguration)
+        if let nginx, !isRequested, coversNginx { unitVariables = NginxVariables.adoptIfNeeded(of: nginx) }
+        nginxKeys = nginx?.keys(read: KeyFiles.kind) ?? []
+        let leavesOutNginx = nginxNeedsKMS && !coversNginx
+        if !coversNginx { (nginx, nginxKeys) = (nil, []) }
+        if options.areOfModule, options.slot == nil { credentialRemedy = nginx?.credentialRemedy }
+        let paths = keyFiles + nginxKeys.compactMap { nginx?.configuration.resolve($0.value) }
+        references = paths.unique.compactMap(ReferenceFile.init)
+        if keys.isEmpty, !hasScratch, isOnlyRenewer(options) {
             skip(.configuration, slot: nil, "the module is not configured, and a renewer does not need it")
         } else {
-            walk(options, keys: keys, nginx: setup, hasScratch: hasScratch)
+            walk(options, keys: keys, hasScratch: hasScratch)
         }
-        openSSL(isOptional: setup?.keys.contains { $0.kind.isOwnFile } ?? false)
+        openSSL(isOptional: nginxKeys.contains(where: \.kind.isOwnFile))
         self.keyFiles()
         referenceAlgorithms()
-        switch nginx {
-        case .success(let setup): self.nginx(setup)
-        case .failure(let error): unreadableNginx(error, isRequested: nginxConfiguration != nil, options)
+        if leavesOutNginx {
+            skip(
+                .nginx, slot: nil, "these settings may be another program's. To test NGINX with them, add --nginx-conf")
         }
-        sites(setup, options)
-        adoptedKeyFiles(setup)
-        secrets(keyFiles: keyFiles, nginx: setup?.configuration)
+        if let nginx { nginxSetup(nginx, isRequested: isRequested) }
+        if coversNginx {
+            if let unreadable { unreadableNginx(unreadable, isRequested: isRequested) }
+            sites(isRequested: isRequested, options)
+        }
+        secrets(keyFiles: keyFiles, nginx: nginx?.configuration)
         seLinux()
     }
 
-    private mutating func walk(_ options: ConnectionOptions, keys: [String], nginx: NginxSetup?, hasScratch: Bool) {
+    private mutating func walk(_ options: ConnectionOptions, keys: [String], hasScratch: Bool) {
         let plan = run(.configuration) { [unitVariables] () throws(CommandFailure) in
             let plan = try DoctorPlan(options, unitVariables: unitVariables)
             return (plan, plan.notes.joined(separator: "; "))
         }
-        guard let plan else {
-            for step in Step.Name.usual.dropFirst() { skip(step, slot: nil, Step.notTried) }
-            return
-        }
+        guard let plan else { return omit([.dns, .tcp, .tls, .clock, .authentication, .list, .signature], slot: nil) }
         targets = plan.targets
         if hasScratch {
             scratchSlot =
@@ -66,10 +64,17 @@ extension Diagnosis {
             // A key can have another name in a fallback.
             let isFallback = plan.targets.contains { $0.slot.fallback == target.slot.label }
             nodes(of: target, keys: isFallback ? [] : keys)
-            expiry(in: target.slot, keys: keys, nginx: nginx)
-            fallback(of: target.slot, isFallback: isFallback, keys: keys, nginx: nginx, options)
+            expiry(in: target.slot, keys: keys)
+            fallback(of: target.slot, isFallback: isFallback, keys: keys, options)
         }
-        if let folder = plan.countersDirectory { counters(folder, nginx: nginx) }
+        if let folder = plan.countersDirectory { counters(folder) }
         if let nginx { nginxRestart(nginx, settingsFile: plan.source, digest: plan.digest) }
+    }
+}
+
+extension ConnectionOptions {
+    /// Whether doctor tests the machine's own settings, which NGINX uses too.
+    var areOfModule: Bool {
+        [endpoint, caFile, apiKeyFile, Environment.value("KMS_PKCS11_CONF")].allSatisfy { $0 == nil }
     }
 }

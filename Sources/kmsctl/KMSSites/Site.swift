@@ -51,16 +51,16 @@ package struct Site {
         }
     }
 
+    var isJoined: Bool { if case .joined = origin { true } else { false } }
+
+    /// Where its key line leads, unless it is managed.
+    var source: KeySource? { if case .configuration(let source) = origin { source } else { nil } }
+
     /// A key that is unreadable, or that a variable selects, may be in the KMS.
-    package var usesKMS: Bool {
-        if case .configuration(let source) = origin { source.isInKMS != false } else { true }
-    }
+    package var usesKMS: Bool { source?.isInKMS != false }
 
     /// Whether its line names a key in a KMS without a key reference.
-    var hasEngineKey: Bool {
-        guard case .configuration(let source) = origin else { return false }
-        return source.isInKMS == true && source.reference == nil
-    }
+    var hasEngineKey: Bool { source?.isInKMS == true && source?.reference == nil }
 
     package var hasCombinedFile: Bool { certificateFile == keyFile }
 
@@ -79,9 +79,7 @@ package struct Site {
     }
 
     /// Whether the stored chain replaces the installed one only if it is newer, or was chosen on purpose.
-    var followsOnlyNewerChains: Bool {
-        if case .joined = origin { true } else { (entry != nil && !isRenewedBySync) || followsURL }
-    }
+    var followsOnlyNewerChains: Bool { isJoined || (entry != nil && !isRenewedBySync) || followsURL }
 
     var followsURL: Bool { store?.isRemote == true }
 

@@ -39,7 +39,7 @@ struct AlarmPropertyTests {
             var verdicts: [AlarmRule.Verdict] = []
             for _ in 0..<checks {
                 now += interval
-                verdicts.append(history.rule.announce(try findings(), at: now))
+                verdicts.append(history.announce(try findings(), at: now))
             }
             state = try JSONEncoder().encode(history)
             return verdicts.filter(\.isMessage)

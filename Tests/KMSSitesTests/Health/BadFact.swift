@@ -36,8 +36,10 @@ struct FindingKindTests {
             SiteRulesTests.badFacts.map(\.fact.kind), RotationTests.badFacts.map(\.kind),
             AccessRulesTests.badFacts.map(\.kind),
         ]
-        // Only the command itself can fail as a whole. test_alarm_delivery.py has that case.
+        // These need the command or NGINX: see test_alarm_delivery.py, test_doctor_nginx.py and test_reported_sites.py.
         #expect(
-            Set(FindingKind.allCases.filter { $0.row.level != .ok }).subtracting(tables.joined()) == [.statusFailed])
+            Set(FindingKind.allCases.filter { $0.row.level != .ok }).subtracting(tables.joined()) == [
+                .statusFailed, .nginxAdvice, .keyOnDisk,
+            ])
     }
 }

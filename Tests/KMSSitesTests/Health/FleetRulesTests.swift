@@ -111,7 +111,7 @@ struct FleetRulesTests {
                 $0.server.problem = "a cause"
                 $0.server.starts = false
             },
-            Fact(.cannotFailOver, .failover, .failure) { $0.server.second_kms = [.init(endpoint: "b", problem: "c")] },
+            Fact(.cannotFailOver, .failover, .failure) { $0.server.setFindings([Finding(.cannotFailOver, "c")]) },
             Fact(.diskFull, .renewal, .failure) { $0.server.setFindings([Finding(.diskFull, "a cause")]) },
         ]
     }

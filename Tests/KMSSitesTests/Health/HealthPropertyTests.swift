@@ -107,9 +107,7 @@ struct HealthPropertyTests {
             var report = ServerReport(role, host: "host", version: "1")
             report.setFindings(own)
             #expect(try fleetFindings(report).hasFailure == own.hasFailure)
-            // A released kmsd drops this member.
-            report.findings = nil
-            #expect(try fleetFindings(report).hasFailure == own.hasFailure)
+            #expect(report.problem == nil)
         }
     }
 

@@ -98,6 +98,7 @@ struct MachineRulesTests {
             Fact(.nginxDisabled, .restart, .warning) { $0.disabledUnits = ["nginx"] },
             Fact(.unitDisabled, .restart, .failure) { $0.disabledUnits = ["kmsd"] },
             Fact(.alarmFailed, .renewal, .failure) { $0.alarmFailure = "no sendmail" },
+            Fact(.noAlarm, .renewal, .warning) { $0.lacksAlarm = true },
             Fact(.alarmUnscheduled, .renewal, .warning) { $0.lacksAlarmTimer = true },
             Fact(.checkFailed, .renewal, .failure) { $0.failedProbes = [cause] },
             Fact(.shortOutage, .renewal, .warning) { $0.failedProbes = [outage] },

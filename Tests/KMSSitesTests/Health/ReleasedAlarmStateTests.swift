@@ -32,8 +32,8 @@ struct ReleasedAlarmStateTests {
         let both = try #require(try checks(of: "format-6-b82171b2").first)
         let time = try #require(both.state.firstMatch(of: /"announcedAt":(\d+)/).flatMap { Int64($0.1) })
         var history = try JSONDecoder().decode(AlarmHistory.self, from: Data(both.state.utf8))
-        #expect(history.rule.announce(both.failures, at: time + 15 * 60) == .stillFailing)
-        #expect(history.rule.announce(both.failures, at: time + 24 * 60 * 60) == .failure)
+        #expect(history.announce(both.failures, at: time + 15 * 60) == .stillFailing)
+        #expect(history.announce(both.failures, at: time + 24 * 60 * 60) == .failure)
     }
 
     @Test func theStoredStateDecidesTheNextVerdict() throws {
@@ -45,7 +45,7 @@ struct ReleasedAlarmStateTests {
             let state = Data(check.state.utf8)
             var history = try JSONDecoder().decode(AlarmHistory.self, from: state)
             let announcedAt = try JSONDecoder().decode(Times.self, from: state).announcedAt
-            return history.rule.announce(failures, at: announcedAt + minutes * 60)
+            return history.announce(failures, at: announcedAt + minutes * 60)
         }
 
         #expect(try verdict(after: both, both.failures, minutes: 15) == .stillFailing)

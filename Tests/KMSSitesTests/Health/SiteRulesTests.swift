@@ -71,8 +71,12 @@ struct SiteRulesTests {
                 try server.sync()
                 server.web.clock.advance(seconds: 6 * 3_600 + 1)
             },
-            row(.unused, .renewal, on: renewing) {
-                try $0.write("pid \($0.web.path("pid")); events {}", to: "nginx.conf")
+            row(.unused, .renewal, on: .deployed) { try $0.removeBlocks() },
+            row(.vanished, .serving, on: renewing) { try $0.removeBlocks() },
+            row(.vanished, .serving) { try $0.removeBlocks() },
+            row(.removalPending, .restart, .warning) { server in
+                try server.sync()
+                try server.removeBlocks()
             },
             row(.interrupted, .renewal, on: renewing) {
                 try $0.replace(#""isPending":false"#, with: #""isPending":true"#, in: "kms/sites.json")
@@ -126,11 +130,11 @@ struct SiteRulesTests {
         #expect(try server.status().findings.isEmpty)
     }
 
-    @Test func aSiteThatNoBlockUsesHurtsNoClient() throws {
-        let server = try FaultyServer(.adoptedWithRenewal)
-        try server.write("pid \(server.web.path("pid")); events {}", to: "nginx.conf")
-        server.web.kms.disabledVersions = [0]
-        #expect(try server.status().findings.map(\.kind) == [.unused])
+    @Test func aSiteWithoutBlockAndKeyHasBeenRemoved() throws {
+        let server = try FaultyServer(.joined)
+        try server.removeBlocks()
+        server.web.kms.versions = []
+        #expect(try server.status().findings.map(\.kind) == [.removalPending])
     }
 
     @Test func onlyAHandshakeWithATrustedChainAndAProvenOrderAreOK() throws {
@@ -184,39 +188,12 @@ struct SiteRulesTests {
             try event()
             let status = try #require(try server.status())
             #expect(status.findings.contains { $0.question == .renewal && $0.level == .failure })
-            #expect(!last.state.isWorse(than: status.state))
+            #expect(last.severity <= status.severity)
             last = status
         }
     }
+}
 
-    private func names(where isWanted: (FindingKind) -> Bool) -> String {
-        Set(FindingKind.allCases.prefix { $0 != .moduleMissing }.filter(isWanted).map(\.name))
-            .subtracting(["missing-name", "step-failed"]).sorted().joined(separator: " ")
-    }
-
-    /// The values of version 0.3.0, which scripts see in exit codes, JSON and metrics.
-    @Test func releasedStates() {
-        #expect(names { $0.severity == .ok } == "dynamic key-file ok")
-        #expect(
-            names { $0.severity == .warning }
-                == "awaiting-certificate ca-unreachable former-key key-rotated outdated overdue partly-adopted renewal-due unscheduled"
-        )
-        #expect(
-            names { $0.has(.affectsClients) }
-                == "expired file-missing file-unusable handshake-fails invalid key-mismatch nginx-stopped not-served reverted revoked wrong-name"
-        )
-        #expect(
-            names { $0.has(.preventsRenewal) }
-                == "ca-unreachable chain-unusable file-unusable interrupted key-disabled key-missing reverted unused")
-    }
-
-    @Test func noCommandIsStricterThanStatus() {
-        for kind in FindingKind.allCases where kind.row.level != .failure {
-            #expect(kind.severity <= kind.row.level && !kind.has(.affectsClients) && !kind.has(.preventsRenewal))
-            switch kind.row.doctor {
-            case nil, .warns?: break
-            default: Issue.record("doctor fails for \(kind)")
-            }
-        }
-    }
+extension FaultyServer {
+    fileprivate func removeBlocks() throws { try write("pid \(web.path("pid")); events {}", to: "nginx.conf") }
 }

@@ -11,6 +11,7 @@ extension BackendError {
             case .noMemory: .noMemory
             }
         self.init(kind, error.message + BackendError.note(error.trace))
+        tlsFailure = error.tlsFailure
         let mayBeOwnSettings: Bool = error.kind == .tls && error.tlsFailure?.isFaultOfServer != true
         if mayBeOwnSettings || error.kind == .refused { cause = .localFailure }
     }

@@ -13,7 +13,7 @@ package struct Finding: Codable, Equatable, Sendable {
         case failover
         /// Does a backup have every key?
         case backup
-        /// Can a site's key be exported, or deleted by an app? It is shown only with a finding.
+        /// Is a site's key in a file or exportable, or can an app delete it? It is shown only with a finding.
         case access
     }
 

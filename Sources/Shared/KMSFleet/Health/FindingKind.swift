@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/// Every state and problem that a rule can find. Its row alone decides how serious it is, in each command.
+/// Every state and problem that a rule can find. It has the same level in every command.
 package enum FindingKind: String, Codable, CaseIterable, Sendable {
     // A site on this machine.
     case ok
@@ -33,6 +33,10 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     case overdue
     case caUnreachable = "ca-unreachable"
     case unused
+    /// Like `unused`, for a site that had clients, who now fail.
+    case vanished
+    /// Like `unused`, while NGINX still serves the site, or once the KMS no longer has it.
+    case removalPending = "removal-pending"
     case interrupted
     case chainUnusable = "chain-unusable"
     case unrecorded
@@ -46,6 +50,7 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
 
     // This machine.
     case moduleMissing = "module-missing"
+    case nginxAdvice = "nginx-advice"
     case tokenFileUnreadable = "token-file-unreadable"
     case upstreamRejects = "upstream-rejects"
     case wrongStaplingFile = "wrong-stapling-file"
@@ -70,6 +75,7 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     case statusFailed = "status-failed"
     case alarmFailed = "alarm-failed"
     case alarmUnscheduled = "alarm-unscheduled"
+    case noAlarm = "no-alarm"
     case tlsExpiring = "tls-expiring"
     case caRenewed = "ca-renewed"
     case credentialExpiring = "credential-expiring"
@@ -102,6 +108,7 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     // Permissions.
     case appCanDelete = "app-can-delete"
     case keyExportable = "key-exportable"
+    case keyOnDisk = "key-on-disk"
 
     // A fleet's sites and machines, as their reports show them.
     case siteExpired = "site-expired"
@@ -119,112 +126,41 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
 
     package var row: Row {
         switch self {
-        // A site on this machine.
-        case .ok: Row(.serving, .ok)
-        case .keyFile: Row(.serving, .ok)
-        case .dynamic: Row(.serving, .ok)
-        case .awaitingCertificate: Row(.serving, .warning, doctor: .warns(.site))
-        case .wrongName: Row(.serving, .failure, harm: .certain, doctor: .warns(.site), .affectsClients)
-        case .missingName: Row(.serving, .failure, harm: .possible, doctor: .warns(.nginx))
-        case .expired: Row(.serving, .failure, harm: .certain, doctor: .fails(.site), .affectsClients)
-        case .revoked: Row(.serving, .failure, harm: .certain, doctor: .fails(.site), .affectsClients)
-        case .invalid: Row(.serving, .failure, harm: .certain, doctor: .failsIfDeployed(.site), .affectsClients)
-        case .notServed: Row(.serving, .failure, harm: .possible, doctor: .failsIfDeployed(.site), .affectsClients)
-        case .handshakeFails: Row(.serving, .failure, harm: .certain, doctor: .failsIfDeployed(.site), .affectsClients)
-        case .kmsUnavailable: Row(.serving, .failure, harm: .probable, doctor: .failsIfDeployed(.site))
-        case .keyMissing: Row(.serving, .failure, harm: .certain, doctor: .failsIfDeployed(.site), .preventsRenewal)
-        case .keyDisabled: Row(.serving, .failure, harm: .certain, doctor: .failsIfDeployed(.site), .preventsRenewal)
-        case .nginxStopped: Row(.serving, .failure, harm: .certain, .affectsClients)
-        case .partlyAdopted: Row(.restart, .warning, doctor: .warns(.site))
-        case .reverted: Row(.restart, .failure, doctor: .failsIfDeployed(.site), .affectsClients, .preventsRenewal)
-        case .fileMissing: Row(.restart, .failure, doctor: .failsIfManaged(.site), .affectsClients)
-        case .fileUnusable: Row(.restart, .failure, doctor: .failsIfManaged(.site), .affectsClients, .preventsRenewal)
-        case .keyMismatch: Row(.restart, .failure, doctor: .failsIfDeployed(.site), .affectsClients)
-        case .outdated: Row(.renewal, .warning, doctor: .warns(.site))
-        case .renewalDue: Row(.renewal, .warning, doctor: .warns(.site))
-        case .keyRotated: Row(.renewal, .warning, doctor: .warns(.site))
-        case .unscheduled: Row(.renewal, .warning, doctor: .warns(.site))
-        case .unrenewed: Row(.renewal, .failure, doctor: .warns(.site), .passesSync, name: "unscheduled")
-        case .overdue: Row(.renewal, .failure, doctor: .failsIfManaged(.site), .passesSync)
-        case .caUnreachable: Row(.renewal, .failure, doctor: .warns(.site), .preventsRenewal, .passesSync)
-        case .unused: Row(.renewal, .failure, doctor: .failsIfDeployed(.site), .preventsRenewal)
-        case .interrupted: Row(.renewal, .failure, doctor: .failsIfDeployed(.site), .preventsRenewal)
-        case .chainUnusable: Row(.renewal, .failure, doctor: .failsIfDeployed(.site), .preventsRenewal)
-        case .unrecorded: Row(.renewal, .failure, doctor: .failsIfDeployed(.site))
-        case .originalReplaced: Row(.renewal, .failure, doctor: .failsIfDeployed(.site))
-        case .challengeUnanswered: Row(.renewal, .failure, doctor: .failsIfDeployed(.site))
-        case .timerStopped: Row(.renewal, .failure, doctor: .failsIfDeployed(.site))
-        case .stepFailed: Row(.renewal, .failure, doctor: .failsIfDeployed(.site))
-        case .fallbackBehind: Row(.failover, .failure, doctor: .failsIfDeployed(.site))
-        case .formerKey: Row(.backup, .failure, doctor: .warns(.site), .passesSync)
-
-        // This machine.
-        case .moduleMissing: Row(.serving, .warning, doctor: .warns(.nginx))
-        case .tokenFileUnreadable: Row(.serving, .failure, doctor: .warns(.expiry))
-        case .upstreamRejects: Row(.serving, .failure, harm: .possible, doctor: .fails(.nginx))
-        case .wrongStaplingFile: Row(.serving, .failure, harm: .possible, doctor: .fails(.nginx))
-        case .notStarted: Row(.serving, .failure, name: "nginx-stopped")
-        case .otherAddress: Row(.serving, .warning, doctor: .warns(.nginx))
-        case .reloadPending: Row(.restart, .warning, doctor: .warns(.nginx))
-        case .startFails: Row(.restart, .failure, doctor: .fails(.nginx))
-        case .settingsNotLoaded: Row(.restart, .warning, doctor: .warns(.nginx))
-        case .providerFileMissing: Row(.restart, .warning)
-        case .nginxDisabled: Row(.restart, .warning)
-        case .unitDisabled: Row(.restart, .failure)
-        case .fixedStaplingFile: Row(.renewal, .warning, doctor: .warns(.nginx))
-        case .renewalBlocked: Row(.renewal, .failure, doctor: .fails(.renewal))
-        case .renewalAdvice: Row(.renewal, .warning, doctor: .warns(.renewal))
-        case .shortOutage: Row(.renewal, .warning, doctor: .warns(.renewal))
-        case .runFailed: Row(.renewal, .failure)
-        case .runFailedRecently: Row(.renewal, .warning)
-        case .diskFull: Row(.renewal, .failure, doctor: .fails(.renewal))
-        case .checkFailed: Row(.renewal, .failure, doctor: .warns(.site))
+        case .ok, .keyFile, .dynamic: Row(.serving, .ok)
+        case .awaitingCertificate, .moduleMissing, .nginxAdvice, .otherAddress, .serverStale: Row(.serving, .warning)
+        case .tokenFileUnreadable: Row(.serving, .failure)
+        case .wrongName, .expired, .revoked, .invalid, .handshakeFails, .keyMissing, .keyDisabled, .nginxStopped:
+            Row(.serving, .failure, harm: .certain)
+        case .missingName, .notServed, .upstreamRejects, .wrongStaplingFile, .serverFailing, .serverSilent:
+            Row(.serving, .failure, harm: .possible)
+        case .kmsUnavailable: Row(.serving, .failure, harm: .probable)
         case .statusFailed: Row(.serving, .failure, harm: .possible, name: "check-failed")
-        case .alarmFailed: Row(.renewal, .failure)
-        case .alarmUnscheduled: Row(.renewal, .warning)
-        case .tlsExpiring: Row(.renewal, .failure, doctor: .warns(.tls))
-        case .caRenewed: Row(.renewal, .warning, doctor: .warns(.tls))
-        case .credentialExpiring: Row(.renewal, .failure, doctor: .warns(.authentication))
-        case .credentialNotLoaded: Row(.renewal, .failure, doctor: .warns(.authentication))
-        case .credentialTouched: Row(.renewal, .warning, doctor: .warns(.authentication))
-        case .loginLimited: Row(.renewal, .warning, doctor: .warns(.authentication))
-        case .keyExpiring: Row(.renewal, .failure, doctor: .warns(.expiry))
-        case .issuerExpiring: Row(.renewal, .failure, doctor: .warns(.expiry))
-        case .endsBeforeCertificate: Row(.renewal, .warning, doctor: .warns(.expiry))
-        case .nodeDown: Row(.failover, .warning)
-        case .cannotFailOver: Row(.failover, .failure)
-
-        // A replaced key.
-        case .stolenKey: Row(.renewal, .failure, doctor: .fails(.renewal))
-        case .stolenCertificate: Row(.renewal, .warning, doctor: .warns(.renewal))
-        case .keyNotRetired: Row(.renewal, .warning, doctor: .warns(.renewal))
-
-        // kmsd. Doctor only warns of its backups, because kmsd does not see a snapshot of its disk.
-        case .kmsdStartFails: Row(.restart, .failure, doctor: .fails(.nginx))
-        case .kmsdLosesName: Row(.restart, .failure, doctor: .warns(.tls))
-        case .standbyResponds: Row(.renewal, .failure, doctor: .fails(.nginx))
-        case .auditNotForwarded: Row(.backup, .failure, doctor: .warns(.backup))
-        case .backupPending: Row(.backup, .warning)
-        case .backupMissing: Row(.backup, .failure, doctor: .warns(.backup))
-        case .masterKeyUntested, .backupOnDataDisk: Row(.backup, .warning, doctor: .warns(.backup))
-        case .backupFailed, .masterKeyOverdue: Row(.backup, .failure, doctor: .warns(.backup))
-
-        // Permissions. The administrator may have chosen them.
-        case .appCanDelete, .keyExportable: Row(.access, .warning)
-
-        // A fleet's sites and machines, as their reports show them.
+        case .vanished: Row(.serving, .failure, harm: .possible, name: "unused")
+        case .notStarted: Row(.serving, .failure, name: "nginx-stopped")
+        case .partlyAdopted, .reloadPending, .settingsNotLoaded, .providerFileMissing, .nginxDisabled:
+            Row(.restart, .warning)
+        case .removalPending: Row(.restart, .warning, name: "unused")
+        case .reverted, .fileMissing, .fileUnusable, .keyMismatch, .startFails, .unitDisabled, .kmsdStartFails,
+            .kmsdLosesName:
+            Row(.restart, .failure)
+        case .outdated, .renewalDue, .keyRotated, .unscheduled, .fixedStaplingFile, .renewalAdvice, .shortOutage,
+            .runFailedRecently, .alarmUnscheduled, .noAlarm, .caRenewed, .credentialTouched, .loginLimited,
+            .endsBeforeCertificate, .stolenCertificate, .keyNotRetired, .placeholder:
+            Row(.renewal, .warning)
+        case .overdue, .caUnreachable, .unused, .interrupted, .chainUnusable, .unrecorded, .originalReplaced,
+            .challengeUnanswered, .timerStopped, .stepFailed, .renewalBlocked, .runFailed, .diskFull, .checkFailed,
+            .alarmFailed, .tlsExpiring, .credentialExpiring, .credentialNotLoaded, .keyExpiring, .issuerExpiring,
+            .stolenKey, .standbyResponds, .damagedChain, .noRenewer, .renewerSilent, .renewalFailed, .unsharedRenewal,
+            .serverStuck:
+            Row(.renewal, .failure)
         case .siteExpired: Row(.renewal, .failure, harm: .certain)
         case .siteExpiring: Row(.renewal, .failure, name: "expiry")
-        case .damagedChain: Row(.renewal, .failure)
-        case .placeholder: Row(.renewal, .warning)
-        case .noRenewer: Row(.renewal, .failure)
-        case .renewerSilent: Row(.renewal, .failure)
-        case .renewalFailed: Row(.renewal, .failure)
-        case .unsharedRenewal: Row(.renewal, .failure)
-        case .serverFailing: Row(.serving, .failure, harm: .possible)
-        case .serverSilent: Row(.serving, .failure, harm: .possible)
-        case .serverStale: Row(.serving, .warning)
-        case .serverStuck: Row(.renewal, .failure)
+        case .unrenewed: Row(.renewal, .failure, name: "unscheduled")
+        case .nodeDown: Row(.failover, .warning)
+        case .fallbackBehind, .cannotFailOver: Row(.failover, .failure)
+        case .backupPending, .masterKeyUntested, .backupOnDataDisk: Row(.backup, .warning)
+        case .formerKey, .auditNotForwarded, .backupMissing, .backupFailed, .masterKeyOverdue: Row(.backup, .failure)
+        case .appCanDelete, .keyExportable, .keyOnDisk: Row(.access, .warning)
         }
     }
 }

@@ -79,8 +79,6 @@ package enum FleetRules {
     private static func silence(of machine: FleetTable.Server) -> Finding {
         let kind: FindingKind = machine.role == .server ? .serverSilent : .renewerSilent
         guard let time = machine.last_report else { return Finding(kind, "the machine has never reported") }
-        // A survey by handshakes gives an unreachable server this time.
-        if time == 0, let problem = machine.problem { return Finding(kind, problem) }
         let lastReport = "the machine's last report is from \(Timestamp(seconds: time).rfc3339)"
         guard machine.role == .server else { return Finding(kind, lastReport) }
         return Finding(kind, lastReport + ". If the server cannot reach the KMS, its handshakes are failing")

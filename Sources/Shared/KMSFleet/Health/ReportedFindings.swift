@@ -4,13 +4,19 @@ extension ServerReport {
     package static var maxFindings: Int { 32 }
     package static var maxParts: Int { 16 }
 
-    /// Adds the worst problems. Call it last, because it also fills in `problem` for readers that know no findings.
+    /// Keeps the worst problems.
     package mutating func setFindings(_ all: [Finding]) {
-        let worst = Finding.merged(all.filter { $0.level >= .warning }).worstFirst.prefix(Self.maxFindings)
-        let short = worst.map(Self.shortened)
-        findings = short
-        let shown = Set(sites.filter { $0.isFailure && $0.isInUse }.map(\.state))
-        if problem == nil { problem = short.first { $0.level == .failure && !shown.contains($0.code ?? "") }?.detail }
+        findings = Finding.merged(all.filter { $0.level >= .warning }).worstFirst.prefix(Self.maxFindings)
+            .map(Self.shortened)
+    }
+
+    /// Adds a failure of the report itself.
+    package mutating func addFailure(_ detail: String) {
+        findings = [Finding(.runFailed, Self.bounded(detail))] + (findings ?? []).prefix(Self.maxFindings - 1)
+    }
+
+    package mutating func addTruncation(of siteCount: Int) {
+        addFailure("the report lacks some of its \(siteCount) sites")
     }
 
     /// Adds the server's worst answer to each question, among those that are neither ok nor failures.
@@ -44,8 +50,18 @@ extension ServerReport {
     }
 }
 
+extension ReceivedReport {
+    /// The first failure that no entry of a site shows.
+    var problem: String? {
+        let failures = (header.findings ?? []).filter { $0.level == .failure }
+        guard header.problem == nil, !failures.isEmpty else { return header.problem }
+        let states = Set(sites.filter(\.site.isFailure).map(\.site.state))
+        return failures.first { !states.contains($0.kind?.name ?? "") }?.detail
+    }
+}
+
 extension FleetTable.Server {
-    /// What the machine has reported. The other fields show the failures of an older version, and of a renewer's sites.
+    /// What the machine has reported. The other fields show a renewer's sites, and serve a reader of only some groups.
     var reportedFindings: [Finding] {
         let listed = findings ?? []
         return listed.hasFailure ? listed : failuresInOtherFields + listed
@@ -61,9 +77,6 @@ extension FleetTable.Server {
             found.append(
                 Finding(
                     role == .server ? .serverFailing : .renewalFailed, "\(sites.failing) of its sites \(verb) failed"))
-        }
-        for second in second_kms ?? [] {
-            if let problem = second.problem { found.append(Finding(.cannotFailOver, of: second.endpoint, problem)) }
         }
         return found
     }

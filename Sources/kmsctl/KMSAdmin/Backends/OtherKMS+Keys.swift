@@ -96,7 +96,8 @@ extension OtherKMS: KeyManager {
             guard storesChains, allVersions || names.allSatisfy({ keyName($0) != $0 }) else {
                 let version = storesChains ? " For an old version, specify NAME/VERSION." : ""
                 throw CommandFailure(
-                    .input, "revoking a key requires Fortanix DSM or kmsd", remedy: "Use `kmsctl key disable`." + version)
+                    .input, "revoking a key requires Fortanix DSM or kmsd",
+                    remedy: "Use `kmsctl key disable`." + version)
             }
             return try names.map { name in
                 var versions = try chainsByVersion(keyName(name)).versions
@@ -132,9 +133,7 @@ extension OtherKMS: KeyManager {
     }
 
     package func deletionNotice(of key: KeyTarget) -> String? {
-        let notices = [serversNotice(of: key), backend.administration?.deletionNotice(wholeKey: key.id)].compactMap(
-            \.self)
-        return notices.isEmpty ? nil : notices.joined(separator: "; ")
+        backend.administration?.deletionNotice(wholeKey: key.id)
     }
 
     package func apply(_ change: KeyChange, to key: KeyTarget) throws -> Sobject? {

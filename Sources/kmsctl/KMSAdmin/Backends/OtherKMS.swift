@@ -23,6 +23,9 @@ package final class OtherKMS {
     private var last: (label: String, keys: [KeyDescription])?
     /// By the key's ID. A later version with the same key material can extend a version's own date.
     private var expiries: [String?: Int64] = [:]
+    private let serverTime: () -> Int64?
+    /// The seconds by which the KMS's clock is ahead of this machine's.
+    private(set) lazy var clockOffset: Int64 = serverTime().map { $0 - Timestamp.now.seconds } ?? 0
 
     package init(_ target: Target, _ options: ConnectionOptions) throws {
         slot = target.slot
@@ -30,6 +33,7 @@ package final class OtherKMS {
         isOnlyToken = target.configuredSlotCount == 1
         seconds = options.timeout
         isAdministrator = target.isAdministrator
+        serverTime = target.serverTime
         do {
             backend = try Connection(slot).backend
             try logIn(with: target.credential.appSecret())

@@ -11,7 +11,7 @@ extension CommandFailure {
         if code == .unreachable { self.remedy = slot.remedies.unavailable }
         if code == .invalidResponse { self.remedy = "Check that the endpoint matches the configured backend." }
         let isTransit = slot.backend == "openbao"
-        if isTransit, error.message.contains("set ca_certs_file") {
+        if isTransit, error.tlsFailure == .unknownCA {
             self.remedy = "For kmsctl, set BAO_CACERT or VAULT_CACERT to that file."
         }
         if let exact = error.remedy { self.remedy = exact }

@@ -12,6 +12,8 @@ import KMSSupport
 extension OtherKMS {
     private var groupName: String { slot.group ?? "" }
     private var renewerHolder: RoleHolder { RoleHolder(.renewer, name: groupName, group: groupName) }
+    /// Senders and readers use the cluster's clock, so that their own ones neither cause nor hide an alarm.
+    private var clusterTime: Int64 { Timestamp.now.seconds + clockOffset }
 
     /// The administrator's policy of an earlier release lacks the mount. The group then works without reports.
     func enableReports(for holder: RoleHolder) throws {
@@ -28,7 +30,7 @@ extension OtherKMS {
         guard let store = backend.reportStore,
             let holder = report.role == .server ? store.ownServer(deadline: deadline) : renewerHolder
         else { return }
-        let now = Timestamp.now.seconds
+        let now = clusterTime
         let text = try StoredReport(report, at: now).text(maxBytes: store.maxReportBytes)
         _ = try ifReportsAreKept {
             try store.setReport(text, of: holder, host: report.host, deadline: deadline)
@@ -97,7 +99,7 @@ extension OtherKMS {
             let reporters = try ifReportsAreKept({ try store.reporters(deadline: deadline) }),
             case let servers = reporters.filter({ $0.holder.kind == .server }), !servers.isEmpty
         else { return nil }
-        let clock = FleetClock(now: Timestamp.now.seconds)
+        let clock = FleetClock(now: clusterTime)
         var inventory = FleetInventory()
         var ledger = ReportLedger()
         inventory.groups[""] = groupName
@@ -139,7 +141,7 @@ extension OtherKMS {
             }
         } catch ReportRefusal.overLimit(let reason) {
             var failure = ServerReport(holder.role, host: holder.title, version: "")
-            failure.problem = reason
+            failure.addFailure(reason)
             ledger.removeReports(ofApp: holder.reportID)
             try? ledger.add(failure, of: holder.reportID, at: clock)
         }

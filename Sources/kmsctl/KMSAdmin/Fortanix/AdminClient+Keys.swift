@@ -101,10 +101,7 @@ extension AdminClient: KeyManager {
 
     // MARK: Deletion
 
-    package func deletionNotice(of key: KeyTarget) throws -> String? {
-        let notices: [String] = [serversNotice(of: key), try usageNotice(of: key)].compactMap(\.self)
-        return notices.isEmpty ? nil : notices.joined(separator: "; ")
-    }
+    package func deletionNotice(of key: KeyTarget) throws -> String? { try usageNotice(of: key) }
 
     /// Says when the key was last used; nil if it never was.
     package func usageNotice(of key: KeyTarget) throws -> String? {

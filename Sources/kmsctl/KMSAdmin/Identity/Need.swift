@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import CommandSupport
 import KMSSupport
 
 /// What a command asks of the KMS. `IdentityRule` picks the credential from it.
@@ -40,6 +41,15 @@ package enum Need {
         case .administration, .login, .session, .apiKey: true
         case .keys, .sites, .local, .fleet, .servers, .diagnosis, .module: false
         }
+    }
+
+    var isDiagnosis: Bool { if case .diagnosis = self { true } else { false } }
+    var isModule: Bool { if case .module = self { true } else { false } }
+    var actsAsModule: Bool { isDiagnosis || isModule }
+
+    /// The variables describe the KMS of the first slot, so --slot turns them off.
+    func variable(_ name: String, ofSlot named: Int?) -> String? {
+        named == nil || (named == 0 && isDiagnosis) ? Environment.value(name) : nil
     }
 
     var managesFleet: Bool {

@@ -77,7 +77,7 @@ extension KeyManager {
                 let digest = try key.publicKeyDigest()
                 servings.removeAll { $0.site.publicKey != nil && $0.site.publicKey != digest }
             }
-            let users = try servings.map(\.server) + unmanagedUsers(of: key, allVersions: allVersions, among: servers)
+            let users = try servings.map(\.title) + unmanagedUsers(of: key, allVersions: allVersions, among: servers)
             return KeyUse(users: users, servers: servers, listed: try serversWithRoles() ?? [])
         } catch let failure as CommandFailure where failure.isRefusal {
             return try hiddenUse(ofKey: name, cause: failure.message)

@@ -6,26 +6,23 @@ import KMSFleet
 import KMSModel
 
 extension KeyManager {
-    /// Names the servers that have reported a certificate of this key; nil if there are none.
+    /// Names the servers that use this key, or might; nil if there are none.
     ///
     /// It never fails, because an incident must not wait for reports.
-    package func serversNotice(of key: KeyTarget) -> String? {
-        let found = try? (self as? AdminClient)?.servings(ofVersion: key.id) ?? servings(ofKey: key.name)
-        guard let users = found?.map(\.title).unique, !users.isEmpty else { return nil }
-        return "these servers still use \"\(key.name)\", and their handshakes will fail: \(Output.firstFew(users))"
-            + ". Without the NGINX module, a missing key also keeps NGINX from starting"
+    package func serversNotice(of target: KeyTarget) -> String? {
+        guard storesChains, let key = try? existing(target.id), key.isPrivateKey else { return nil }
+        switch try? use(of: key, allVersions: key.kid != target.id) {
+        case .used(let users):
+            return
+                "these servers still use \"\(target.name)\", and their handshakes will fail: \(Output.firstFew(users))"
+                + ". Without the NGINX module, a missing key also keeps NGINX from starting"
+        case .unknown(let cause): return "servers may still use \"\(target.name)\": \(cause)"
+        case .unused, .neverReported, nil: return nil
+        }
     }
 }
 
 extension AdminClient {
-    fileprivate func servings(ofVersion id: String) throws -> [FleetTable.Serving] {
-        guard try isKmsd(), case let object = try info(SobjectDescriptor(kid: id)), object.isPrivateKey else {
-            return []
-        }
-        let digest = try object.publicKeyDigest()
-        return try servings(ofKey: object.originalName)?.filter { $0.site.publicKey == digest } ?? []
-    }
-
     /// What one host has reported for each site.
     package func servings(of server: FleetTable.Server) throws -> [FleetTable.Serving] {
         guard let host = server.host else { return [] }

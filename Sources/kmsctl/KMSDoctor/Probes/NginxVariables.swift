@@ -3,12 +3,10 @@ import CommandSupport
 import Glibc
 import KMSAdmin
 import KMSClient
-import KMSSites
+import KMSNginx
 
-/// The variables in NGINX's systemd unit, where the vendors' recipes put the endpoint and the credential.
+/// Lets doctor test the settings in NGINX's systemd unit.
 enum NginxVariables {
-    static var unit: String { "nginx.service" }
-
     private static var names: [String] {
         ["FORTANIX_API_ENDPOINT", "FORTANIX_API_KEY", "CLOUDHSM_PIN", "OPENSSL_CONF"] + Configuration.pathVariables
     }
@@ -16,11 +14,9 @@ enum NginxVariables {
     /// Copies them into this process if that lacks an endpoint or a credential, or if NGINX needs its engine.
     ///
     /// - Returns: the names of the copied variables.
-    static func adoptIfNeeded(_ options: ConnectionOptions, nginx: NginxSetup?) -> [String] {
-        let usesEngine = nginx?.keys.contains { $0.value.hasPrefix("engine:") } == true
-        guard NginxSetup.usesModuleSettings(options), usesEngine || !hasConnection,
-            let variables = try? Timers.completeEnvironment(ofService: unit)
-        else { return [] }
+    static func adoptIfNeeded(of nginx: LocalNginx) -> [String] {
+        let usesEngine = nginx.configuration.keys.contains { EngineKey($0) != nil }
+        guard usesEngine || !hasConnection, let variables = NginxUnit.variables(of: nginx) else { return [] }
         // A shell with its own settings can mean another KMS, which must not get NGINX's credential.
         let own = (names + ["KMS_PKCS11_API_ENDPOINT", "KMS_PKCS11_ENDPOINTS", "BAO_ADDR", "VAULT_ADDR"]).filter {
             Environment.value($0) != nil

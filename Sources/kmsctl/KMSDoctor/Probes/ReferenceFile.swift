@@ -11,8 +11,6 @@ import OpenSSLCrypto
 /// A key reference that doctor compares with the keys in the KMS.
 struct ReferenceFile {
     let path: String
-    /// False if the file may belong to another app than the one that doctor tests.
-    let isStrict: Bool
     let token: String?
     /// The label, or else the id as text.
     let name: String
@@ -22,19 +20,12 @@ struct ReferenceFile {
     /// Why this OpenSSL cannot load the key; nil if it can.
     let obstacle: String?
 
-    /// The references in `--key-file` and in NGINX's configuration. Other steps report unreadable files.
-    static func all(keyFiles: [String], nginx: NginxSetup?) -> [ReferenceFile] {
-        var paths = keyFiles.map { ($0, true) }
-        if let nginx { paths += nginx.keys.map { (nginx.configuration.resolve($0.value), nginx.isStrict) } }
-        var seen: Set<String> = []
-        return paths.filter { seen.insert($0.0).inserted }.compactMap(ReferenceFile.init)
-    }
-
-    private init?(path: String, isStrict: Bool) {
+    /// Other steps report unreadable files.
+    init?(path: String) {
         guard case .reference(let uri, let isReadable)? = try? KeyFiles.kind(of: path) else { return nil }
         let parsed = ReferenceURI(uri)
         guard let name = parsed.name else { return nil }
-        (self.path, self.isStrict, self.name, token, publicKey) = (path, isStrict, name, parsed.token, parsed.publicKey)
+        (self.path, self.name, token, publicKey) = (path, name, parsed.token, parsed.publicKey)
         obstacle = publicKey.flatMap { try? PublicKey(subjectPublicKeyInfo: $0, in: ToolContext.get()) }?.obstacle
         isReadableByOpenSSL = isReadable
     }

@@ -5,12 +5,8 @@ import KMSNginx
 import KMSSites
 
 extension Diagnosis {
-    /// Warns of what an adoption has left on disk: key files, their copies, and old certificates that a program reads.
-    mutating func adoptedKeyFiles(_ setup: NginxSetup?) {
-        // The step `site` reports a list of sites that cannot be read.
-        guard let nginx = setup.map({ LocalNginx($0.configuration, program: $0.program) }),
-            let files = try? AdoptedKeyFile.all(of: nginx)
-        else { return }
+    /// Warns of the copies of an adopted key, and of old certificates that a program reads.
+    mutating func adoptedKeyFiles(of nginx: LocalNginx) {
         for reader in (try? FileUsers.readersOfOutdatedFiles(nginx)) ?? [] {
             warn(
                 .site, slot: nil, subject: nil, reader,
@@ -22,13 +18,5 @@ extension Diagnosis {
                 "other files have the private key of a site: \(Output.firstFew(copies))",
                 remedy: "Delete them once no program needs them, or replace the key with `kmsctl site rotate`.")
         }
-        // The operator may have replaced a key by a reference.
-        let paths: [String] = files.flatMap { [$0.location].compactMap(\.self) + $0.leftovers }.unique.filter(
-            KeyFileKind.isIrreplaceable)
-        guard !paths.isEmpty else { return }
-        warn(
-            .site, slot: nil, subject: paths.first,
-            "the private keys of adopted sites are still on disk: \(Output.firstFew(paths))",
-            remedy: "Run `kmsctl nginx delete-key-files`.")
     }
 }

@@ -9,7 +9,7 @@ import KMSSupport
 // What the processes that use the module have counted.
 
 extension Diagnosis {
-    mutating func counters(_ folder: String, nginx setup: NginxSetup?) {
+    mutating func counters(_ folder: String) {
         let _: Void? = run(.counters, subject: folder) { () throws(CommandFailure) in
             let reports: [CountersReport]
             do throws(GivenFile.Failure) {
@@ -22,8 +22,9 @@ extension Diagnosis {
             guard !reports.isEmpty else { return ((), "no process has written its counters into \(folder) yet") }
             return ((), CountersReport.summary(reports))
         }
-        guard steps.last?.state == .ok, let setup else { return }
-        guard setup.needsKMS, let user = setup.configuration.worker(denied: W_OK | X_OK, to: folder) else { return }
+        guard steps.last?.state == .ok, nginxNeedsKMS,
+            let user = nginx?.configuration.worker(denied: W_OK | X_OK, to: folder)
+        else { return }
         warn(
             .counters, slot: nil, subject: folder, "NGINX's workers run as \(user), who cannot write to \(folder)",
             remedy: "Grant write access and reload NGINX. For /run/kms-pkcs11, run `usermod -aG kms-metrics \(user)`.")

@@ -9,9 +9,9 @@ import KMSNginx
 import KMSSites
 
 extension Diagnosis {
-    /// Warns of what works today and has a known end.
-    mutating func expiry(in slot: Configuration.Slot, keys names: [String], nginx: NginxSetup?) {
-        if let nginx, nginx.needsKMS {
+    /// Reports what works today and has a known end.
+    mutating func expiry(in slot: Configuration.Slot, keys names: [String]) {
+        if let nginx, nginxNeedsKMS {
             judge(slot: slot.label, subject: slot.tokenFile) { $0.probeTokenFile(of: slot, nginx.configuration) }
         }
         let keys = (signingKeys[slot.label] ?? []).filter { $0.lastSeconds != nil }

@@ -6,17 +6,17 @@ import KMSBackend
 import KMSClient
 import KMSFleet
 import KMSModel
+import KMSNginx
 import KMSSites
 import OpenSSLCrypto
 
 extension Diagnosis {
     /// Signs in each fallback with each served key and each key of `--key`. Without any, it takes all signing keys.
     mutating func fallback(
-        of slot: Configuration.Slot, isFallback: Bool, keys names: [String], nginx: NginxSetup?,
-        _ options: ConnectionOptions
+        of slot: Configuration.Slot, isFallback: Bool, keys names: [String], _ options: ConnectionOptions
     ) {
         let listed = signingKeys[slot.label] ?? []
-        let labels = names + (nginx?.keys.compactMap { Self.label(in: $0.value) } ?? [])
+        let labels = names + nginxKeys.compactMap { EngineKey($0.value)?.label }
         // A reference has the public key, so the test also works while the first KMS is down.
         var served = references.filter { $0.token == slot.label || ($0.token == nil && !isFallback) }.map {
             ($0.name, " (\($0.path))", $0.publicKey ?? listed.first(where: $0.names)?.publicKey)
@@ -40,9 +40,9 @@ extension Diagnosis {
         var seen: Set<[UInt8]> = []
         for case (let name, let file, let publicKey?) in served where seen.insert(publicKey).inserted {
             let binding = listed.first { $0.publicKey == publicKey }?.binding
-            let key = SecondKMSCheck.ServedKey(name: name, publicKey: publicKey, binding: binding)
             let _: Void? = run(.fallback, slot: slot.label, subject: name) { () throws(CommandFailure) in
-                let copy = try key.test(in: fallback)
+                let result = Result { try fallback.testSignatures(ofKey: name, publicKey: publicKey, binding: binding) }
+                let copy = try result.mapError { CommandFailure($0) }.get()
                 return (
                     (), "\(name)\(file): \"\(copy)\" in the fallback \"\(fallback.label)\" makes the same signatures"
                 )

@@ -18,20 +18,19 @@ extension Diagnosis {
         guard let url = try? EndpointURL(endpoint, allowsLoopbackHTTP: slot.allowsLoopbackHTTP) else { return nil }
         let usesProxy = !url.isPlain && slot.proxy.applies(to: url.host)
         guard let accepting = usesProxy ? proxy(url, slot) : direct(url, slot) else {
-            return skipRest([.tls, .clock], slot: slot.label, subject: endpoint)
+            omit([.tls, .clock], slot: slot.label, subject: endpoint)
+            return nil
         }
         let reached = run(.tls, slot: slot.label, subject: endpoint) { () throws(CommandFailure) in
             try Self.handshake(url, slot, among: accepting)
         }
-        guard let reached else { return skipRest([.clock], slot: slot.label, subject: endpoint) }
+        guard let reached else {
+            omit([.clock], slot: slot.label, subject: endpoint)
+            return nil
+        }
         judge(slot: slot.label, subject: url.text) { $0.probeTLS(at: url.text, of: slot) }
         clock(reached.response, url, slot)
         return reached.connection
-    }
-
-    private mutating func skipRest(_ names: [Step.Name], slot: String, subject: String) -> Connection? {
-        for name in names { skip(name, slot: slot, subject: subject, Step.notTried) }
-        return nil
     }
 
     // MARK: - Name and connection
@@ -45,7 +44,7 @@ extension Diagnosis {
                 "Check the host name in \(variable)api_endpoint, and this machine's DNS.")
         }
         guard let addresses else {
-            skip(.tcp, slot: slot.label, subject: url.text, Step.notTried)
+            omit([.tcp], slot: slot.label, subject: url.text)
             return nil
         }
         return run(.tcp, slot: slot.label, subject: "\(url.host):\(url.port)") { () throws(CommandFailure) in

@@ -31,7 +31,7 @@ extension Diagnosis {
         for endpoint in slot.endpoints {
             node = slot.endpoints.count > 1 ? endpoint : nil
             guard let connection = network(endpoint, slot: slot) else {
-                skipToken([.authentication, .list, .signature], slot.label)
+                omit([.authentication, .list, .signature], slot: slot.label)
                 continue
             }
             let before = steps.count
@@ -69,7 +69,7 @@ extension Diagnosis {
             }
             detail = "\(other.endpoint) differs from \(first.endpoint): \(differences.joined(separator: "; "))"
         case (.loginFailed, .loginFailed), (.loggedIn, .loggedIn):
-            return skip(.nodes, slot: slot, subject: other.endpoint, Step.notTried)
+            return omit([.nodes], slot: slot, subject: other.endpoint)
         }
         warn(.nodes, slot: slot, subject: other.endpoint, detail, remedy: remedy)
     }

@@ -15,14 +15,6 @@ extension Diagnosis {
         against keys: [KeyDescription], isComplete: Bool, of target: Target, _ backend: any Backend
     ) {
         let slot = target.slot
-        for key in keys where key.type != .certificate {
-            guard let info = key.publicKey else { continue }
-            let label = String(decoding: key.label, as: UTF8.self)
-            publicKeys[label, default: []].append(info)
-            if key.predecessor != nil || backend.administration?.keyName(ofVersion: key.id.text) != nil {
-                rotatedLabels.insert(label)
-            }
-        }
         for file in references where file.token.map({ $0 == slot.label }) ?? (target.configuredSlotCount == 1) {
             var candidates = keys
             var cause: CommandFailure?
@@ -41,7 +33,7 @@ extension Diagnosis {
             }
             guard var failure = cause ?? Self.problem(file, candidates, isComplete: isComplete, slot) else { continue }
             failure.message = "\(file.path): \(failure.message)"
-            reportProblem(.signature, slot: slot.label, subject: file.path, failure, isError: file.isStrict)
+            fail(.signature, slot: slot.label, subject: file.path, failure)
         }
     }
 

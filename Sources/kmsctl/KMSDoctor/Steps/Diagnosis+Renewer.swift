@@ -8,9 +8,8 @@ import KMSSites
 
 extension Diagnosis {
     /// Whether this machine is a renewer on which nothing uses the module.
-    static func isOnlyRenewer(_ options: ConnectionOptions, nginx: NginxSetup?) -> Bool {
-        guard NginxSetup.usesModuleSettings(options), (try? RenewerFolder.all(in: nil))?.isEmpty == false,
-            nginx?.keys.contains(where: \.kind.needsKMS) != true,
+    func isOnlyRenewer(_ options: ConnectionOptions) -> Bool {
+        guard options.areOfModule, !nginxNeedsKMS, (try? RenewerFolder.all(in: nil))?.isEmpty == false,
             let slots = try? Configuration.load(reading: .nothing, environment: Environment.value).slots
         else { return false }
         return slots.allSatisfy(\.endpoints.isEmpty)

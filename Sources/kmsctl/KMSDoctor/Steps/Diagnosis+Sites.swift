@@ -13,48 +13,52 @@ extension Diagnosis {
     private static var handshakeMilliseconds: Int { 30_000 }
 
     /// Reports each site's status, and whether its next renewal can work.
-    mutating func sites(_ setup: NginxSetup?, _ options: ConnectionOptions) {
-        let isStrict = setup?.isStrict ?? NginxSetup.usesModuleSettings(options)
-        let renewedHere = isStrict ? renewers(options) : []
+    mutating func sites(isRequested: Bool, _ options: ConnectionOptions) {
+        let renewedHere = renewers(options)
         do {
-            var host = try SiteHost(setup.map { LocalNginx($0.configuration, program: $0.program) } ?? .absent, nil)
-            // Another program's credential says nothing about NGINX's keys.
-            if isStrict, !targets.isEmpty { host.session = sessions(options) }
+            var host = try SiteHost(nginx ?? .absent, nil)
+            if !targets.isEmpty { host.session = sessions(options) }
             let observer = try Observer(host)
             let timers = Timers()
             observer.timers = timers
             func isChosen(_ site: Site) -> Bool { options.slot == nil || site.slot ?? options.slot == options.slot }
-            let served = observer.inventory.sites.filter(isChosen)
-            let renewedOnly = observer.inventory.renewedOnly.filter(isChosen)
-            if let setup,
-                setup.isRequested || setup.keys.contains(where: \.kind.needsKMS) || served.contains(where: \.isManaged)
-            {
-                judge(isStrict: isStrict) { $0.probeCertificateUses(observer.inventory, in: host.rules.context) }
-                judge { $0.probeCredentialFile(observer.inventory) }
-                let survey = observer.survey(served, milliseconds: Self.handshakeMilliseconds)
-                report(survey.statuses, isStrict: isStrict)
-                // After a failed step, these would only show its effect.
-                if isStrict, failure == nil, served.contains(where: \.isManaged), setup.isRequested || geteuid() == 0 {
-                    let health = WebServerHealth(observer, statuses: survey.statuses)
-                    judge { facts in
-                        facts.probeDisk(of: host.nginx.directory)
-                        facts.start = health.testStart()
-                    }
-                    show(health.kmsFindings())
-                }
-                if survey.quickOnly > 0 {
-                    skip(.site, slot: nil, "no time was left for the handshakes of \(survey.quickOnly) certificates")
-                }
+            // A user other than root cannot judge every site.
+            let served = observer.inventory.sites.filter(isChosen).filter {
+                access($0.certificateFile, R_OK) == 0 || errno != EACCES
             }
-            let others = (served + renewedOnly).filter { !renewedHere.contains($0.key ?? "") }
-            renewals(of: others, host, isStrict: isStrict)
+            let renewedOnly = observer.inventory.renewedOnly.filter(isChosen)
+            if nginx != nil, isRequested || nginxNeedsKMS || served.contains(where: \.isManaged) {
+                survey(served, observer, isRequested: isRequested)
+            }
+            renewals(of: (served + renewedOnly).filter { !renewedHere.contains($0.key ?? "") }, host)
             for case let timer? in renewedOnly.map(\.timer) {
                 guard let problem = RenewalCheck.stoppedTimer(timer, timers) else { continue }
                 judge(subject: timer) { $0.renewalAdvice = [(nil, problem)] }
             }
         } catch {
-            reportProblem(.site, subject: setup?.path, CommandFailure(error), isError: isStrict && geteuid() == 0)
+            reportProblem(.site, subject: nginx?.path, CommandFailure(error), isError: geteuid() == 0)
         }
+        if let nginx { adoptedKeyFiles(of: nginx) }
+    }
+
+    private mutating func survey(_ sites: [Site], _ observer: Observer, isRequested: Bool) {
+        let (statuses, quickOnly) = observer.survey(sites, milliseconds: Self.handshakeMilliseconds)
+        let isManaged = sites.contains(where: \.isManaged)
+        // A file that the user has named need not belong to a running NGINX.
+        let isInUse = isManaged || (!isRequested && geteuid() == 0)
+        if !isInUse, statuses.contains(where: { $0.state == .nginxStopped }) {
+            skip(.site, slot: nil, "\(FindingKind.nginxStopped.name): NGINX is not running, so no handshake was made")
+        }
+        report(statuses.filter { isInUse || $0.state != .nginxStopped })
+        let health = WebServerHealth(observer, statuses: statuses)
+        judge { $0 = health.probeNginx(isThorough: true) }
+        show(health.keyFileFindings)
+        // After a failed step, these would only show its effect.
+        if isInUse, failure == nil, isRequested || geteuid() == 0 {
+            judge { $0.start = health.testStart() }
+            if isManaged { show(health.kmsFindings()) }
+        }
+        if quickOnly > 0 { skip(.site, slot: nil, "no time was left for the handshakes of \(quickOnly) certificates") }
     }
 
     /// Sessions with the credentials that the other steps have tested.
@@ -76,12 +80,13 @@ extension Diagnosis {
         }
     }
 
-    private mutating func report(_ statuses: [SiteStatus], isStrict: Bool) {
-        // The manual runs doctor before NGINX's first start.
-        if statuses.contains(where: { $0.state == .nginxStopped }) {
-            skip(.site, slot: nil, "\(FindingKind.nginxStopped.name): NGINX is not running, so no handshake was made")
+    private mutating func report(_ statuses: [SiteStatus]) {
+        for problem in SiteProblem.all(in: statuses) {
+            var failure = problem.failure
+            failure.code = .input
+            let first = problem.statuses.first
+            reportProblem(.site, subject: first?.site.name, failure, isError: first?.severity == .failure)
         }
-        show(statuses, isStrict: isStrict)
         let served = statuses.filter { $0.severity != .failure && $0.observation.probe != nil }.map(\.observation)
         guard let first = served.min(by: { $0.installed?.expiry ?? 0 < $1.installed?.expiry ?? 0 }),
             let probe = first.probe, let chain = first.installed
@@ -90,10 +95,10 @@ extension Diagnosis {
         pass(.nginx, subject: probe.text, "\(probe.text) serves its certificate (\(chain.summary))\(others)")
     }
 
-    private mutating func renewals(of sites: [Site], _ host: SiteHost, isStrict: Bool) {
+    private mutating func renewals(of sites: [Site], _ host: SiteHost) {
         let check = RenewalCheck(host)
         var passed: [String: [String]] = [:]
-        judge(isStrict: isStrict) { facts in
+        judge { facts in
             facts.addLastSync(of: host.nginx)
             for site in sites {
                 if let timer = site.timer {

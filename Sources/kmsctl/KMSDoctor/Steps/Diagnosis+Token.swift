@@ -35,14 +35,14 @@ extension Diagnosis {
         }
         if let refusal { noteFailedLogin(refusal, of: slot) }
         guard authenticated != nil else {
-            skipToken([.list, .signature], label)
+            omit([.list, .signature], slot: label)
             return .loginFailed
         }
         if let warning = backend.loginReport?.warning {
             judge(slot: label) { $0.loginLimits = [CommandFailure(.input, warning.detail, remedy: warning.remedy)] }
         }
         guard let listed = list(slot, backend, wanted: names) else {
-            skipToken([.signature], label)
+            omit([.signature], slot: label)
             return .loggedIn(nil)
         }
         let keys: [KeyDescription] = Self.addingLabelled(names, to: listed, slot, backend)
@@ -67,10 +67,6 @@ extension Diagnosis {
     mutating func noteFailedLogin(_ failure: CommandFailure, of slot: Configuration.Slot) {
         guard failure.code == .unauthenticated, slot.remedies.locksOutAcrossNodes else { return }
         refusedLogins[slot.label] = failure
-    }
-
-    mutating func skipToken(_ steps: [Step.Name], _ label: String) {
-        for step in steps { skip(step, slot: label, Step.notTried) }
     }
 
     private static func authenticate(

@@ -4,6 +4,7 @@ import KMSBackend
 import KMSClient
 import KMSFleet
 import KMSModel
+import KMSNginx
 import KMSSupport
 import KMSTransport
 import OpenSSLCrypto
@@ -11,7 +12,11 @@ import OpenSSLCrypto
 /// Walks the way of a signature step by step, with the module's own configuration, transport and backend.
 package struct Diagnosis {
     package struct Step: Encodable {
-        package typealias Name = DoctorStep
+        package enum Name: String, Encodable {
+            case configuration, dns, tcp, proxy, tls, clock, authentication, list, signature, nodes, counters, openssl
+            case nginx, selinux, fallback, expiry, latency, token, paging, refusal, mechanism, handshake, scratch, site
+            case renewal, backup
+        }
 
         /// A warning is a step that passes and will not for long, or not for everybody.
         package enum State: String, Encodable { case ok, warning, failed, skipped }
@@ -26,9 +31,6 @@ package struct Diagnosis {
         package var detail: String
         package var remedy: String?
         var milliseconds: Int?
-
-        /// The detail of a step that needs a failed one.
-        package static var notTried: String { "not tried" }
     }
 
     package private(set) var steps: [Step] = []
@@ -38,15 +40,15 @@ package struct Diagnosis {
     /// What `--full` has received, for its report.
     var exchanges: [RedactedResponse] = []
     var targets: [Target] = []
+    /// Nil if there is none, or if the tested settings may be another program's.
+    var nginx: LocalNginx?
+    var nginxKeys: [NginxKey] = []
+    var nginxNeedsKMS: Bool { nginxKeys.contains(where: \.kind.needsKMS) }
     /// The variables that doctor has taken from NGINX's unit.
     var unitVariables: [String] = []
     var references: [ReferenceFile] = []
     /// The remedy for a rejected credential of the first slot, on an adopted server.
     var credentialRemedy: String?
-    /// The public keys of the private keys that the slots have listed, by label.
-    var publicKeys: [String: [[UInt8]]] = [:]
-    /// The labels among them that earlier versions can have had.
-    var rotatedLabels: Set<String> = []
     /// The keys that can sign, by the slot's label.
     var signingKeys: [String: [KeyDescription]] = [:]
     /// The failed logins that must not be repeated, by the slot's label.
@@ -122,6 +124,13 @@ package struct Diagnosis {
 
     mutating func skip(_ name: Step.Name, slot: String?, subject: String? = nil, _ reason: String) {
         note(Step(step: name, state: .skipped, slot: slot, subject: subject, detail: reason))
+    }
+
+    /// Records the steps that need a failed one. Only JSON shows them.
+    mutating func omit(_ names: [Step.Name], slot: String?, subject: String? = nil) {
+        steps += names.map {
+            Step(step: $0, state: .skipped, slot: slot, node: node, subject: subject, detail: "not tried")
+        }
     }
 
     private mutating func note(_ step: Step) {

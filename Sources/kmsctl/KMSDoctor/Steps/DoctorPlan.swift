@@ -2,6 +2,7 @@
 import CommandSupport
 import KMSAdmin
 import KMSClient
+import KMSNginx
 import KMSSupport
 import KMSTransport
 
@@ -51,14 +52,14 @@ struct DoctorPlan {
 
     private mutating func noteUnitVariables(_ names: [String]) {
         guard !names.isEmpty else { return }
-        notes.append("\(names.joined(separator: ", ")) from \(NginxVariables.unit)")
+        notes.append("\(names.joined(separator: ", ")) from \(NginxUnit.name)")
         // The manual's setup with OPENSSL_CONF also sets that for the shell's commands.
         for name in names where name != "OPENSSL_CONF" {
             warnings.append(
                 Warning(
                     variable: name,
                     detail:
-                        "only \(NginxVariables.unit) sets \(name), so `nginx -t` in a shell and an NGINX update do not get it",
+                        "only \(NginxUnit.name) sets \(name), so `nginx -t` in a shell and an NGINX update do not get it",
                     remedy:
                         "Keep the setting in \(Configuration.defaultPaths[0]), and remove it from the unit (vendor-clients.md)."
                 ))

@@ -6,9 +6,7 @@ import KMSAdmin
 package enum KeySource {
     case reference(ReferenceURI)
     case hsmReference
-    /// `engine:ID:NAME` and `store:SCHEME:NAME`. The name can contain a PIN, so it is not kept.
-    case engine(id: String)
-    case store(scheme: String)
+    case named(EngineKey)
     case variable
     case inline(isPrivateKey: Bool)
     case privateKey
@@ -24,13 +22,13 @@ package enum KeySource {
 
     /// Returns nil if the argument is a fixed path.
     package init?(withoutFile value: String) {
-        let parts = value.split(separator: ":", maxSplits: 2).map(String.init)
-        switch parts.first {
-        case "engine" where parts.count > 1: self = .engine(id: parts[1])
-        case "store" where parts.count > 1: self = .store(scheme: parts[1])
-        case "data": self = .inline(isPrivateKey: value.contains("PRIVATE KEY-----"))
-        case _ where value.contains("$"): self = .variable
-        default: return nil
+        if let key = EngineKey(value) {
+            self = .named(key)
+        } else if value.hasPrefix("data:") {
+            self = .inline(isPrivateKey: value.contains("PRIVATE KEY-----"))
+        } else {
+            guard value.contains("$") else { return nil }
+            self = .variable
         }
     }
 
@@ -47,11 +45,13 @@ package enum KeySource {
     /// Nil if the line does not show where the key is.
     package var isInKMS: Bool? {
         switch self {
-        case .reference, .hsmReference, .engine, .store: true
+        case .reference, .hsmReference, .named: true
         case .privateKey, .encrypted, .inline(isPrivateKey: true): false
         case .variable, .unreadable, .inline(isPrivateKey: false): nil
         }
     }
+
+    package var engineKey: EngineKey? { if case .named(let key) = self { key } else { nil } }
 
     package var reference: ReferenceURI? {
         if case .reference(let uri) = self { uri } else { nil }

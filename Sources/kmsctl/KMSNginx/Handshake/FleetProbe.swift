@@ -6,15 +6,7 @@ import OpenSSLCrypto
 
 /// Finds out by handshakes what a server would report about its sites.
 package struct FleetProbe {
-    package struct Target {
-        package let serverName: String?
-        package let stored: CertificateChain?
-
-        package init(serverName: String?, stored: CertificateChain?) {
-            self.serverName = serverName
-            self.stored = stored
-        }
-    }
+    package typealias Target = (serverName: String?, stored: CertificateChain?)
 
     /// `HOST:PORT`.
     package let address: String

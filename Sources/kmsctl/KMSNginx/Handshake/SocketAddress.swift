@@ -3,7 +3,7 @@ import Glibc
 import KMSTransport
 
 /// The address of a TCP or Unix socket.
-package struct SocketAddress: Hashable, Sendable {
+package struct SocketAddress: RawRepresentable, Hashable, Codable, Sendable {
     package let text: String
     private let family: CInt
     private let bytes: [UInt8]
@@ -27,6 +27,10 @@ package struct SocketAddress: Hashable, Sendable {
         family = entry.ai_family
         bytes = Array(UnsafeRawBufferPointer(start: entry.ai_addr, count: Int(entry.ai_addrlen)))
     }
+
+    package init?(rawValue: String) { self.init(rawValue) }
+
+    package var rawValue: String { text }
 
     /// Whether this machine has the address now. A standby server can listen on a floating address that it lacks.
     package var isLocal: Bool {

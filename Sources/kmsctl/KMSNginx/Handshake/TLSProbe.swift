@@ -10,7 +10,7 @@ import OpenSSLCrypto
 /// A handshake with a server, to see the chain that it sends.
 ///
 /// The caller compares that chain with a known one, so no CA is involved. The handshake proves that the key signs.
-package struct TLSProbe: Hashable {
+package struct TLSProbe: Hashable, Codable {
     package struct Failure: Error {
         package let reason: String
         package let isConnected: Bool
@@ -40,7 +40,7 @@ package struct TLSProbe: Hashable {
     /// Returns the certificates as they were sent. There is at least one.
     ///
     /// - Parameter expected: selects among the RSA and EC certificates of one server.
-    func certificates(like expected: Certificate?) throws(Failure) -> [Certificate] {
+    package func certificates(like expected: Certificate?) throws(Failure) -> [Certificate] {
         if let algorithms = expected.flatMap(Self.algorithms) {
             do {
                 return try handshake(algorithms)

@@ -38,7 +38,7 @@ package final class LoadedState {
     private static var otherLoaders: Set<String> { ["pkcs11.so", "libpkcs11.so", "pkcs11prov.so"] }
 
     private var engineKeys: Set<String> {
-        Set(configuration.keys.filter { KeySource(withoutFile: $0)?.isInKMS == true })
+        Set(configuration.keys.filter { EngineKey($0) != nil })
     }
 
     private static var digestSize: Int { 32 }
@@ -82,7 +82,7 @@ package final class LoadedState {
             guard lacksDigests || loader == .absent else { return false }
             switch KeySource(line.value, in: configuration) {
             case .reference: return true
-            case .engine, .store: return loader != .unknown
+            case .named: return loader != .unknown
             default: return false
             }
         }

@@ -44,6 +44,8 @@ package struct LocalNginx {
         let test = "\((program?.path ?? "nginx").shellWord) -t -q -c \(path.shellWord)"
         testCommand = test + (configuration.startCommand?.pathOptions ?? "")
         control = ShellControl(testCommand: testCommand) {
+            LocalNginx(configuration, program: program).testEnvironment
+        } reloadCommand: {
             // A signal saves `nginx -s reload` from loading every key once more.
             guard let master = NginxProcess(configuration), !master.workers.isEmpty else { return "true" }
             return "kill -HUP \(master.pid)"

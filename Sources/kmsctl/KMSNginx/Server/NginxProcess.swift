@@ -8,8 +8,10 @@ package struct NginxProcess {
     package let pid: pid_t
 
     /// Returns nil unless the configuration's PID file names a running process.
-    package init?(_ configuration: NginxConfiguration) {
-        guard let text = try? GivenFile(path: configuration.pidFile).bytes,
+    package init?(_ configuration: NginxConfiguration) { self.init(pidFile: configuration.pidFile) }
+
+    package init?(pidFile: String) {
+        guard let text = try? GivenFile(path: pidFile).bytes,
             let pid = pid_t(String(decoding: text.prefix { $0 > 32 }, as: UTF8.self)), pid > 0,
             kill(pid, 0) == 0 || errno == EPERM
         else { return nil }

@@ -31,9 +31,18 @@ package struct Reload {
 }
 
 /// Controls a server with shell commands.
-struct ShellControl: ServerControl {
-    let testCommand: String
-    let reloadCommand: () -> String
+final class ShellControl: ServerControl {
+    private let testCommand: String
+    private let environment: () -> ChildEnvironment
+    private let reloadCommand: () -> String
+    /// The handshakes that have timed out in a row. After two, the other sites of a frozen server do not wait.
+    private var timeouts: [TLSProbe.Failure] = []
+
+    init(testCommand: String, environment: @escaping () -> ChildEnvironment, reloadCommand: @escaping () -> String) {
+        self.testCommand = testCommand
+        self.environment = environment
+        self.reloadCommand = reloadCommand
+    }
 
     func isRunning(_ nginx: NginxConfiguration) -> Bool { !workers(of: nginx).isEmpty }
 
@@ -48,18 +57,27 @@ struct ShellControl: ServerControl {
         let old = workers(of: nginx)
         try run(reloadCommand())
         let deadline = Deadline(milliseconds: seconds * 1_000)
+        if old.isEmpty { timeouts = [] }
         guard !old.isEmpty else { return Reload(hasNewWorkers: nil, deadline: deadline) }
         while true {
             // The command may restart NGINX, which changes the master process.
             let new = workers(of: nginx)
             let isReloaded = !new.isEmpty && new.isDisjoint(with: old)
+            if isReloaded { timeouts = [] }
             if isReloaded || deadline.isOver { return Reload(hasNewWorkers: isReloaded, deadline: deadline) }
             Gate.pause(milliseconds: 50)
         }
     }
 
     func certificates(at probe: TLSProbe, like expected: Certificate) throws(TLSProbe.Failure) -> [Certificate] {
-        try probe.certificates(like: expected)
+        if timeouts.count >= 2 { throw timeouts[0] }
+        let result = Result { () throws(TLSProbe.Failure) in try probe.certificates(like: expected) }
+        if case .failure(let failure) = result, failure.isConnected, failure.isUnresponsive {
+            timeouts.append(failure)
+        } else {
+            timeouts = []
+        }
+        return try result.get()
     }
 
     func response(to probe: HTTPProbe) -> HTTPProbe.Response { probe.send() }
@@ -69,6 +87,6 @@ struct ShellControl: ServerControl {
     }
 
     private func run(_ command: String) throws(Subprocess.Failure) {
-        try Subprocess.run(["/bin/sh", "-c", command], environment: .nginxTest, seconds: 300)
+        try Subprocess.run(["/bin/sh", "-c", command], environment: environment(), seconds: 300)
     }
 }

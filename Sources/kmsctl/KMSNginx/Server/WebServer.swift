@@ -14,7 +14,7 @@ package struct WebServer {
     package var confirms: Bool = true
 
     package init(test: String, reload: String) {
-        control = ShellControl(testCommand: test) { reload }
+        control = ShellControl(testCommand: test, environment: { .nginxTest }, reloadCommand: { reload })
         commands = [reload, test]
     }
 

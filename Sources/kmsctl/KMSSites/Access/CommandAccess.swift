@@ -109,10 +109,11 @@ package struct CommandAccess {
     package static func connect(for need: Need, site: Site?, renewer: Renewer?, _ given: ConnectionOptions) throws
         -> any KeyManager
     {
-        var facts = IdentityFacts()
-        facts.hasKeyFile = given.apiKeyFile != nil
-        facts.renewer = renewer == nil ? .none : .ofSite
-        if let renewer, IdentityRule.identity(for: need, facts) == .renewer { return try renewer.session.get() }
+        if let renewer {
+            var facts = given.identityFacts(for: need)
+            facts.renewer = .ofSite
+            if IdentityRule.identity(for: need, facts) == .renewer { return try renewer.session.get() }
+        }
         var options = given
         guard case .local(let effect, _) = need, let unit = try site?.unitOptions else {
             if let site, options.slot == nil { options = options.asModule(slot: site.slot) }

@@ -153,9 +153,9 @@ package struct NameLookup {
         do {
             return try command()
         } catch var failure as CommandFailure where failure.code == .notFound {
-            for name in names where failure.message.contains("\"\(name)\"") {
+            for name in names {
                 let keys = sites(withDomain: name).map(\.key)
-                guard !keys.isEmpty else { continue }
+                guard !keys.isEmpty, !keys.contains(name) else { continue }
                 failure.remedy =
                     "\(name) is a site, with the key \(Output.firstFew(keys)). For the site, see `kmsctl help site`."
             }

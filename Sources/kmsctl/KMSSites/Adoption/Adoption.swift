@@ -386,11 +386,8 @@ package final class Adoption: SiteChange {
             for: plan.items, hasRenewer: stored.renewer != nil, rotatesKeys: access.slot.remedies.offersRotation,
             unstored: Set(unstored.map(\.key)), today: .now)
         let keyFiles = list.sites.flatMap(\.edits).filter { $0.digest != nil }.map(\.source).unique
-        // A renewer's alarm covers its servers.
-        let needsAlarm = !plan.items.isEmpty && stored.renewer == nil && nginx.isDefault
         return AdoptionReport.Conclusion(
             revocation: revocation, serverName: access.file?.name, replacement: replacement,
-            keyFiles: keyFiles.filter(PrivateFile.exists), nginxOption: nginx.option,
-            alarmAdvice: needsAlarm ? StatusTimer.advice : [])
+            keyFiles: keyFiles.filter(PrivateFile.exists), nginxOption: nginx.option)
     }
 }

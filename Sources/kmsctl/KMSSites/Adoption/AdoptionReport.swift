@@ -68,7 +68,6 @@ struct AdoptionReport {
         var keyFiles: [String]
         /// What a command needs to select this NGINX.
         var nginxOption: String
-        var alarmAdvice: [String]
     }
 
     let plan: AdoptionPlan
@@ -159,7 +158,7 @@ struct AdoptionReport {
         }
         report.notes += outcome.blockingCost
         if let conclusion = outcome.conclusion {
-            report.notes += revocationNotes(conclusion) + nextStep(conclusion) + conclusion.alarmAdvice
+            report.notes += revocationNotes(conclusion) + nextStep(conclusion)
         }
         return report
     }

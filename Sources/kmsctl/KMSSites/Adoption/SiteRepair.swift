@@ -183,7 +183,7 @@ final class SiteRepair {
                 return .init(site: status.site.title, state: .planned, key: status.site.key, details: details)
             }
             return Self.entry(
-                status, failure: settings == nil && status.severity == .failure ? status.problem : nil,
+                status, failure: settings == nil && status.isBroken ? status.problem : nil,
                 isRepaired: false)
         }
     }
@@ -200,7 +200,9 @@ final class SiteRepair {
 
     private static func entry(_ status: SiteStatus, failure: CommandFailure?, isRepaired: Bool) -> SiteReport.Entry {
         if status.site.hasEngineKey, failure == nil {
-            let details = ["It keeps its engine URI or fake PEM file. " + EngineKey.hint]
+            let details = [
+                "It keeps its engine URI or fake PEM file. To get renewal, and a start of NGINX without the KMS, repeat `kmsctl server add`, and adopt with --engine-keys."
+            ]
             return SiteReport.Entry(site: status.site.title, state: .unchanged, details: details)
         }
         let proof =
@@ -276,7 +278,7 @@ final class SiteRepair {
 
     /// A server can join before NGINX starts.
     private static func failure(of outcome: SiteSync.Outcome) -> CommandFailure? {
-        if case .joined = outcome.site.origin, outcome.status.state == .nginxStopped { nil } else { outcome.failure }
+        outcome.site.isJoined && outcome.status.state == .nginxStopped ? nil : outcome.failure
     }
 
     /// These changes stay even if NGINX cannot use them yet, because its next start needs them.

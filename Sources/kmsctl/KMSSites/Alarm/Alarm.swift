@@ -6,33 +6,41 @@ import KMSFleet
 import KMSModel
 import KMSSupport
 
-/// The operator's command, which gets the verdict as its last argument and the text of status on its input.
+/// The command that gets the verdict as its last argument, and the text of status on its input.
 package struct Alarm {
     private let command: [String]
     private let variables: [String: String]
+    /// Whether it mails root, because the operator has named no command.
+    let isDefault: Bool
 
     static var file: String { "/etc/kms-pkcs11/status.conf" }
     private static var variable: String { "KMSCTL_ALARM" }
     private static var timeoutSeconds: Int { 60 }
+    private static var searchPath: String { "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin" }
 
-    /// The shell command that sets up mail.
-    static var example: String {
-        let script = "/share/kms-pkcs11/alarms/mail"
-        let prefix = PrivateFile.exists("/usr/local" + script) ? "/usr/local" : "/usr"
-        return "echo '\(variable)=\(prefix + script) ADDRESS' >\(file)"
+    static var setupAdvice: String {
+        "Install a mail server, such as Postfix or msmtp-mta, or set \(variable) in \(file). See \"Alarms\" in status.md."
     }
 
     private static var lackOfCommand: CommandFailure {
-        CommandFailure(
-            .input, "\(file) names no alarm command", remedy: "For mail, run `\(example)`. See \"Alarms\" in status.md."
-        )
+        CommandFailure(.input, "\(file) names no alarm command", remedy: setupAdvice)
     }
 
-    /// Returns nil if the file is missing, or has only comments.
+    /// Returns nil if the operator has named no command, and this machine cannot send mail.
     init?() throws {
-        guard PrivateFile.exists(Self.file) else { return nil }
-        let options = try OptionsFile(path: Self.file)
-        guard !options.variables.isEmpty else { return nil }
+        let options = PrivateFile.exists(Self.file) ? try OptionsFile(path: Self.file) : nil
+        // A test in a shell must show what the timer would do.
+        variables = ["PATH": Self.searchPath, "HOME": "/root"].merging(options?.variables ?? [:]) { _, own in own }
+        guard let options, !options.variables.isEmpty else {
+            let scripts = ["/usr/local", "/usr"].map { $0 + "/share/kms-pkcs11/alarms/mail" }
+            guard let script = scripts.first(where: PrivateFile.exists),
+                !Subprocess.programs(named: "sendmail", in: Self.searchPath).isEmpty
+            else { return nil }
+            command = [script, "root"]
+            isDefault = true
+            return
+        }
+        isDefault = false
         command = options.words(Self.variable)
         guard !command.isEmpty else { throw Self.lackOfCommand }
         guard !options.repeatedNames.contains(Self.variable) else {
@@ -40,16 +48,13 @@ package struct Alarm {
                 .input, "\(Self.file) sets \(Self.variable) more than once",
                 remedy: "Keep one line. For several alarms, name a script that sends each.")
         }
-        // A test in a shell must show what the timer would do.
-        let defaults = ["PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root"]
-        variables = defaults.merging(options.variables) { _, own in own }
     }
 
-    /// Does nothing unless the operator has named a command.
+    /// Does nothing without a command.
     package static func send(_ findings: [Finding], text: String) throws {
         try deliver { alarm, history in
             guard let alarm else { return }
-            let verdict = history.rule.announce(findings, at: Timestamp.now.seconds)
+            let verdict = history.announce(findings, at: Timestamp.now.seconds)
             try alarm.run(verdict, text, &history)
             // Only a message can show that the command works again.
             if history.hasLostMessage { try alarm.runTest(&history) }
@@ -101,7 +106,8 @@ package struct Alarm {
                 failure.hasStarted
                 ? "Fix the error that the command has printed."
                 : "\(Self.variable) must begin with the path of an executable file. No shell reads that line."
-            throw CommandFailure(.input, "the command in \(Self.file) \(failure.reason)", remedy: remedy)
+            let name = isDefault ? "the mail to root" : "the command in \(Self.file)"
+            throw CommandFailure(.input, "\(name) \(failure.reason)", remedy: remedy)
         }
     }
 }

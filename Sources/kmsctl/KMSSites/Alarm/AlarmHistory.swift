@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FoundationEssentials
+import KMSFleet
 import KMSSupport
 
 /// What one check leaves for the next.
 package struct AlarmHistory: Codable, Equatable {
-    package var rule: AlarmRule = AlarmRule()
+    private var rule: AlarmRule = AlarmRule()
     /// Why the alarm command last failed.
     var deliveryFailure: String?
     /// Whether the command has failed to send the last message.
@@ -58,7 +59,18 @@ extension AlarmHistory {
             return
         }
         let released = try Released(from: decoder)
-        let ends = released.announced.map { ($0, released.endedAt[$0]) }
-        rule = AlarmRule(announced: Dictionary(ends) { first, _ in first }, at: released.announcedAt)
+        let time = released.announcedAt
+        for id in released.announced {
+            rule.failures[id] = AlarmRule.Failure(since: time, endedAt: released.endedAt[id], announcedAt: time)
+            rule.belief = .somethingFails
+        }
+    }
+
+    package mutating func announce(_ findings: [Finding], at now: Int64) -> AlarmRule.Verdict {
+        // Version 0.4.0 stored only groups, without a place. Their members are known only now.
+        for (id, alert) in Alert.all(in: findings) where rule.failures[id] == nil {
+            if let group = rule.failures[alert.groupID], group.place == nil { rule.failures[id] = group }
+        }
+        return rule.announce(findings, at: now)
     }
 }

@@ -11,31 +11,21 @@ package enum StatusTimer {
     @discardableResult
     static func enable() throws -> Bool {
         guard canBeEnabled else { return false }
-        try Timers.systemctl("enable", "--now", name)
-        try Timers.systemctl("is-active", name)
+        try Systemd.systemctl("enable", "--now", name)
+        try Systemd.systemctl("is-active", name)
         return true
     }
 
     static var canBeEnabled: Bool {
-        guard Timers.hasSystemd, !isRunning else { return false }
-        return (try? Timers.systemctl("show", "--value", "--property=LoadState", name)) == "loaded\n"
+        guard Systemd.isRunning, !isRunning else { return false }
+        return (try? Systemd.systemctl("show", "--value", "--property=LoadState", name)) == "loaded\n"
     }
 
     static func disableIfAlone() throws {
         guard Timers.isEnabled(name), ![SyncTimer.name, RenewerTimer.name].contains(where: Timers.isEnabled) else {
             return
         }
-        try Timers.systemctl("disable", "--now", name)
-        _ = try? Timers.systemctl("reset-failed", "kms-status.service")
-    }
-
-    /// The lines with which a setup ends, unless the operator has named an alarm command.
-    package static var advice: [String] {
-        guard !PrivateFile.exists(Alarm.file) else { return [] }
-        let schedule =
-            isRunning ? "\(name) checks the sites every 15 minutes." : "Run `kmsctl status --alarm` every 15 minutes."
-        return [
-            "\(schedule) To receive its alarms by mail, run:", "  " + Alarm.example, "  kmsctl status --test-alarm",
-        ]
+        try Systemd.systemctl("disable", "--now", name)
+        _ = try? Systemd.systemctl("reset-failed", "kms-status.service")
     }
 }

@@ -84,7 +84,8 @@ package struct MachineFacts {
     package var failedRuns: [FailedRun] = []
     package var fullDirectories: [String] = []
     package var alarmFailure: String?
-    /// Whether an alarm command is named, but its timer is not running.
+    package var lacksAlarm: Bool = false
+    /// Whether there is an alarm command, but its timer is not running.
     package var lacksAlarmTimer: Bool = false
     package var failedProbes: [CommandFailure] = []
 

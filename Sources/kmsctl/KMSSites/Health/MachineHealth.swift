@@ -49,23 +49,25 @@ package struct MachineHealth {
         if let web { addWebServer(web) }
         var system = MachineFacts()
         system.probeUnits(timers, hasNginx: web?.nginx.isDefault == true, lastRuns: lastRuns, at: Timestamp.now.seconds)
+        if geteuid() == 0, (state == nil && !folders.isEmpty) || web?.needsOwnAlarm == true {
+            system.probeAlarm(timers, isNeeded: true)
+        }
         views.units = MachineRules.findings(system, at: now)
         findings = views.findings
     }
-
-    private static var uncheckedSites: Finding { .pending(.serving, "this machine's sites could not be checked") }
 
     private mutating func findWebServer(_ path: String?, _ options: ConnectionOptions) throws {
         // Other users can read neither the credential nor NGINX's files.
         guard path != nil || geteuid() == 0 else { return }
         let named = try path.map { try LocalNginx(path: $0) }
+        var kind = FindingKind.startFails
         do {
             guard let nginx = try named ?? LocalNginx.ifReadable() else { return }
-            do { web = try WebServerHealth(nginx, timers, options) } catch {
-                views.direct += [Finding(.checkFailed, error), Self.uncheckedSites]
-            }
+            kind = .checkFailed
+            web = try WebServerHealth(nginx, timers, options)
         } catch {
-            views.direct += [Finding(.startFails, error), Self.uncheckedSites]
+            views.direct += [Finding(kind, error), .pending(.serving, "this machine's sites could not be checked")]
+            views.direct += LastKnownSites.findings(pidFile: LocalNginx.guessPaths(of: path).pidFile)
         }
         if web != nil || views.direct.hasFailure { roles.append(.webServer) }
     }
@@ -77,6 +79,7 @@ package struct MachineHealth {
         facts.add(record)
         lastRuns[SyncTimer.name] = web.nginx.isDefault ? record.time : .max
         views.partialKMS += web.kmsFindings()
+        views.direct += web.keyFileFindings
         views.direct.insert(
             contentsOf: web.siteFindings(besides: renewedKeys) + MachineRules.findings(facts, at: now), at: 0)
     }
@@ -148,7 +151,7 @@ package struct MachineHealth {
             .unknown(
                 .serving, try kms.causeOfMissingReports() ?? "this KMS has no reports of web servers",
                 remedy: "Run `kmsctl status` on each web server, and set up its alarm there."))
-        return try FleetSurvey(kms, groupID: id, names: [], servers: []).table
+        return try FleetSurvey(kms, groupID: id, names: [], servers: []).result.table
     }
 
     /// What is left of the thefts that are recorded for sites which this machine does not renew.

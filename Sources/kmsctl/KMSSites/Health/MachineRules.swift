@@ -38,10 +38,7 @@ package struct MachineRules {
 
     private var nginxSetup: [Finding] {
         var found: [Finding] = []
-        if let (path, remedy) = facts.missingModule {
-            let detail = "\(path) does not load \(NginxProgram.moduleName).so, so each signature blocks a worker"
-            found.append(Finding(.moduleMissing, detail, remedy: remedy))
-        }
+        if let (path, remedy) = facts.missingModule { found.append(.missingModule(in: path, remedy: remedy)) }
         if let command = facts.providerFileRepair {
             let detail = "NGINX would not start if an upgrade removed the NGINX module"
             found.append(Finding(.providerFileMissing, detail, remedy: "Run `\(command)`."))
@@ -253,6 +250,10 @@ package struct MachineRules {
                 Finding(
                     .alarmFailed, "the alarm has failed: \(cause)",
                     remedy: "Fix the cause, and run `kmsctl status --test-alarm`."))
+        }
+        if facts.lacksAlarm {
+            let detail = "a failure would reach nobody, because this machine has no sendmail and no alarm command"
+            found.append(Finding(.noAlarm, detail, remedy: Alarm.setupAdvice))
         }
         if facts.lacksAlarmTimer {
             let detail = "no alarm is sent, because \(StatusTimer.name) is not running"

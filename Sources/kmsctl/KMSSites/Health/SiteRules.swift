@@ -18,9 +18,10 @@ struct SiteRules {
 
     /// A cause precedes its effects. The results of one rule are equally serious, so that none hides a worse one.
     var all: [Difference] {
+        if case .nothing = seen.use { return [withoutBlock()] }
         let rules: [() -> Difference?] = [
-            configuration, files, certificate, key, handshake, records, store, leftovers, operation, process, fallback,
-            formerKey, names, upcoming, caOutage, partialAdoption, schedule, lateness,
+            reversion, files, certificate, key, handshake, records, store, leftovers, operation, process, fallback,
+            names, formerKey, upcoming, caOutage, partialAdoption, schedule, lateness,
         ]
         return rules.compactMap { $0() }
     }
@@ -75,31 +76,39 @@ struct SiteRules {
         }
     }
 
-    private func configuration() -> Difference? {
-        switch seen.use {
-        case .ownFiles: return nil
-        case .original(let file):
-            let kind = site.hasCombinedFile ? "certificate" : "key"
-            return finding(
-                .reverted, .input, "NGINX's configuration names the original \(kind) file \(file) again",
-                "Run \(adoption) again, or with --undo. If a template writes that line, change the template.")
-        case .nothing:
-            let removal =
-                switch site.origin {
-                case .adopted(let entry): "run `kmsctl nginx remove \(entry.name.shellWord)\(seen.nginxOption)`"
-                case .container: "remove it from KMS_NGINX_SITES"
-                default: "delete that file"
-                }
-            if let file = seen.strayKeyFile {
-                return finding(
-                    .unused, .input, "the server block names the key file \(file) now, as after certbot --nginx",
-                    "To keep that file, \(removal). To move its key into the KMS, run \(adoption) with a new server file or --api-key-file, and your renewal options."
-                )
+    private func reversion() -> Difference? {
+        guard case .original(let file) = seen.use else { return nil }
+        let kind = site.hasCombinedFile ? "certificate" : "key"
+        return finding(
+            .reverted, .input, "NGINX's configuration names the original \(kind) file \(file) again",
+            "Run \(adoption) again, or with --undo. If a template writes that line, change the template.")
+    }
+
+    private func withoutBlock() -> Difference {
+        let removal =
+            switch site.origin {
+            case .adopted(let entry): "run `kmsctl nginx remove \(entry.name.shellWord)\(seen.nginxOption)`"
+            case .container: "remove it from KMS_NGINX_SITES"
+            default: "delete that file"
             }
+        if let file = seen.strayKeyFile {
             return finding(
-                .unused, .input, "no server block uses \(site.keyFile)",
-                "Name it in the site's server block. If the site is gone, \(removal).")
+                .unused, .input, "the server block names the key file \(file) now, as after certbot --nginx",
+                "To keep that file, \(removal). To move its key into the KMS, run \(adoption) with a new server file or --api-key-file, and your renewal options."
+            )
         }
+        let cause = "no server block uses \(site.keyFile)"
+        guard seen.hasLostClients else {
+            return finding(
+                .unused, .input, cause, "Name it in the site's server block. If the site is gone, \(removal).")
+        }
+        let remedy =
+            "Restore the site's server block, and reload NGINX. If the site is gone, run `kmsctl site remove \(keyName.shellWord)` as the administrator. If only this server has dropped it, \(removal)."
+        if seen.hasLostKey { return finding(.removalPending, .input, cause, "If the site is gone, \(removal).") }
+        guard seen.hasSigned, lateness() == nil else {
+            return finding(.vanished, .input, cause + ", so the site's clients fail", remedy)
+        }
+        return finding(.removalPending, .input, cause + ", so the next reload ends the site", remedy)
     }
 
     private func files() -> Difference? {
@@ -157,8 +166,7 @@ struct SiteRules {
                 let reimport =
                     " If its key file still exists, `kmsctl nginx adopt` with a new server file or --api-key-file imports it again."
                 let readdition: String = " If a restore has lost the site, repeat `kmsctl site add` on the renewer."
-                let recovery: String =
-                    if case .joined = site.origin { readdition } else { site.entry == nil ? "" : reimport }
+                let recovery: String = if site.isJoined { readdition } else { site.entry == nil ? "" : reimport }
                 return finding(
                     .keyMissing, .notFound, "the KMS does not show \(subject) \"\(keyName)\"",
                     "Check its name and this server's access, or restore it." + recovery
@@ -210,8 +218,7 @@ struct SiteRules {
     }
 
     private var hasLostFolder: Bool {
-        guard case .joined = site.origin else { return false }
-        return !seen.hasSiteList && seen.installed == nil && seen.disabledChain == nil
+        site.isJoined && !seen.hasSiteList && seen.installed == nil && seen.disabledChain == nil
     }
 
     private func store() -> Difference? {

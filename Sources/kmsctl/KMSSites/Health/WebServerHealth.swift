@@ -53,17 +53,8 @@ package struct WebServerHealth {
 
     /// - Parameter isThorough: whether to run the probes that start programs, sign, or contact the CA.
     package func probe(isThorough: Bool) -> MachineFacts {
-        var facts = MachineFacts()
-        let context = observer.host.rules.context
-        facts.probeDisk(of: nginx.directory)
-        facts.probeCertificateUses(observer.inventory, in: context)
-        facts.probeCredentialFile(observer.inventory)
-        facts.addIssuerDates(of: statuses, in: context)
-        facts.probeReload(of: statuses, observer.inventory)
-        if isThorough {
-            facts.probeLoaders(observer.inventory)
-            if observer.isRunning { facts.probeAddresses(of: statuses, observer.inventory) }
-        }
+        var facts = probeNginx(isThorough: isThorough)
+        if isThorough { facts.probeLoaders(observer.inventory) }
         if let failure = observer.formerKeys.failure { facts.failedProbes.append(failure) }
         for (slot, sites) in slots { facts.probe(slot, serving: sites, nginx.configuration, isThorough: isThorough) }
         let renewed = statuses.filter { $0.site.timer != nil && !$0.hasOwnFailure }
@@ -79,6 +70,37 @@ package struct WebServerHealth {
             }
         }
         return facts
+    }
+
+    /// The probes that need no KMS.
+    package func probeNginx(isThorough: Bool) -> MachineFacts {
+        var facts = MachineFacts()
+        let context = observer.host.rules.context
+        facts.probeDisk(of: nginx.directory)
+        facts.probeCertificateUses(observer.inventory, in: context)
+        facts.probeCredentialFile(observer.inventory)
+        facts.addIssuerDates(of: statuses, in: context)
+        facts.probeReload(of: statuses, observer.inventory)
+        if observer.isRunning { facts.probeAddresses(of: statuses, observer.inventory, isThorough: isThorough) }
+        return facts
+    }
+
+    /// Whether it has sites in the KMS that no renewer's alarm covers.
+    var needsOwnAlarm: Bool {
+        guard nginx.isDefault, statuses.contains(where: \.site.usesKMS) else { return false }
+        // Fortanix DSM keeps no reports.
+        return !observer.groupSlots.contains { slot in
+            (try? !slot.renewers().isEmpty && (slot.kms() as? AdminClient)?.isKmsd() != false) == true
+        }
+    }
+
+    /// The original key files of the adopted sites.
+    package var keyFileFindings: [Finding] {
+        let files = statuses.flatMap { $0.site.entry?.edits ?? [] }.compactMap(AdoptedKeyFile.init)
+        let remedy = "Run `kmsctl nginx delete-key-files\(nginx.option)`."
+        return files.flatMap(\.keyPaths).unique.map {
+            Finding(.keyOnDisk, of: $0, "this file still has a site's key", remedy: remedy)
+        }
     }
 
     /// Returns nil if a site's state already says why NGINX would not start.
@@ -113,7 +135,7 @@ package struct WebServerHealth {
             let own = status.findings
             let failed = own.filter { $0.level == .failure }.map(\.question)
             found += own
-            if !failed.contains(.serving), status.state != .unused { found.append(serving(status)) }
+            if !failed.contains(.serving), !status.isUnused { found.append(serving(status)) }
             guard !failed.contains(.renewal), !renewed.contains(site.key ?? "") else { continue }
             if status.hasOwnFailure {
                 found.append(.pending(.renewal, of: site.title, "another failure comes first"))
@@ -178,5 +200,5 @@ package struct WebServerHealth {
 
 extension SiteStatus {
     /// A test of the site's renewal would then often show only the effect.
-    fileprivate var hasOwnFailure: Bool { severity == .failure && state.row.question != .failover }
+    fileprivate var hasOwnFailure: Bool { (isBroken && state.row.question != .failover) || isUnused }
 }

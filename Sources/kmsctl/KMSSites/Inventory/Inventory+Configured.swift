@@ -2,6 +2,7 @@
 import CommandSupport
 import KMSAdmin
 import KMSChains
+import KMSFleet
 import KMSNginx
 import KMSSupport
 import OpenSSLCrypto
@@ -18,9 +19,27 @@ extension Inventory {
             var site =
                 ownSite(certificate: certificate, keyFile: keyFile, source, list)
                 ?? Site(
-                    name: certificate, origin: .configuration(source), certificateFile: certificate, keyFile: keyFile)
+                    name: certificate, origin: .configuration(source), certificateFile: certificate,
+                    keyFile: source.engineKey?.title ?? keyFile)
             site.slot = source.reference?.token
             site.key = source.reference?.keyName(expected: site.isManaged ? site.name : nil) ?? site.key
+            return site
+        }
+    }
+
+    /// The joined sites whose `server` blocks are gone, or reject handshakes. Sync has written their files, so they were served.
+    func vanishedSites(_ list: SiteList) -> [Site] {
+        let files = ((try? GivenFile.names(inFolder: nginx.directory)) ?? []).sorted().map(nginx.file)
+        let upstream = NginxConfiguration.upstreamKeyDirectives.flatMap(nginx.configuration.values)
+            .map { nginx.configuration.resolve($0).realPath }
+        return files.filter { $0.hasSuffix(".pem") && !has($0) && !upstream.contains($0) }.compactMap { file in
+            let source = KeySource(file, in: nginx.configuration)
+            guard var site = ownSite(certificate: file, keyFile: file, source, list), site.isJoined,
+                let chain = try? CertificateChain(file: file), !chain.isPlaceholder, !hasBlock(for: chain)
+            else { return nil }
+            site.hosts = chain.siteNames
+            site.slot = source.reference?.token
+            site.key = source.reference?.keyName(expected: site.name) ?? site.key
             return site
         }
     }

@@ -42,7 +42,17 @@ package struct Inventory {
         add(try Self.containerSites())
         add(deployedSites(units))
         add(configuredSites(list))
+        add(vanishedSites(list))
         renewedOnly = units.sites(except: Set(sites.filter { (try? $0.unitOptions == nil) != true }.compactMap(\.key)))
+    }
+
+    /// Without the joined sites that have lost their `server` blocks.
+    var sitesInUse: [Site] { sites.filter { !$0.isJoined || uses.keyFiles.contains($0.keyFile) } }
+
+    /// Whether a TLS block has one of the chain's names.
+    func hasBlock(for chain: CertificateChain) -> Bool {
+        let names = chain.names
+        return uses.sites.contains { $0.acceptsTLS && $0.names.overlap(names) }
     }
 
     func has(_ certificateFile: String) -> Bool { files.contains(certificateFile) }

@@ -33,7 +33,7 @@ package enum LocalSync {
                 let own = observer.inventory.sites.filter { $0.isManaged && $0.key == key }
                 let sync = SiteSync(observer, options: .deployment)
                 defer { sync.failure.map(warn) }
-                return try sync.run(own).filter { $0.status.state != .unused }
+                return try sync.run(own).filter { !$0.status.isUnused }
             }
             try kms().forgetResponses()
             outcomes.compactMap(\.failure).forEach(warn)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import Glibc
+import KMSAdmin
 import KMSNginx
 import KMSSupport
 
@@ -11,14 +12,6 @@ package struct AdoptedKeyFile {
     /// The path of the file itself.
     let target: String
     private let digest: String
-
-    /// The key files of all adopted sites.
-    package static func all(of nginx: LocalNginx) throws -> [AdoptedKeyFile] {
-        var seen: Set<String> = []
-        return try SiteList(nginx).sites.flatMap(\.edits).compactMap(AdoptedKeyFile.init).filter {
-            seen.insert($0.source).inserted
-        }
-    }
 
     init?(_ edit: SiteList.Edit) {
         guard let digest = edit.digest else { return nil }
@@ -42,6 +35,11 @@ package struct AdoptedKeyFile {
 
     /// Where the content is now; nil if an interrupted deletion has left only the link.
     package var location: String? { [target, Transaction.aside(target)].first(where: Self.isRegular) }
+
+    /// The files that still have a key. The operator may have replaced one by a reference.
+    package var keyPaths: [String] {
+        ([location].compactMap(\.self) + leftovers).unique.filter(KeyFileKind.isIrreplaceable)
+    }
 
     /// Whether the content differs from the adopted one, or the link leads elsewhere by now.
     func hasChanged() throws -> Bool {

@@ -65,7 +65,7 @@ package final class SiteRelease: SiteChange {
             directives += NginxDirective.all(in: contents[file] ?? [], of: file)
         }
         editor = ConfigurationEditor(contents)
-        let all = try Inventory(nginx, list).sites
+        let all = try Inventory(nginx, list).sitesInUse
         let hasOthers = all.contains { $0.isManaged && !chosen.contains($0.entry?.name ?? "") }
         answersRenewer = (hasOthers || staysInGroup) && !challenge.installed.nameDirectories.isEmpty
         try restore(directives)
@@ -137,9 +137,7 @@ package final class SiteRelease: SiteChange {
     private func remainingNeed(among all: [Site]) -> CommandFailure? {
         let files = self.files
         let dependent = all.filter { site in
-            if case .configuration(let source) = site.origin {
-                return source.isInKMS == true && !files.contains(site.keyFile)
-            }
+            if let source = site.source { return source.isInKMS == true && !files.contains(site.keyFile) }
             return site.entry == nil
         }
         guard !dependent.isEmpty else { return nil }
@@ -293,7 +291,8 @@ package final class SiteRelease: SiteChange {
     private func withdrawReports() throws {
         guard var connection else { return }
         connection.timeout = min(connection.timeout, 5)
-        let used = try Inventory(nginx.reread(), rest).sites.compactMap(\.key) + sites.filter(\.hadEngineKey).map(\.key)
+        let used =
+            try Inventory(nginx.reread(), rest).sitesInUse.compactMap(\.key) + sites.filter(\.hadEngineKey).map(\.key)
         SentReports.withdraw(Set(sites.map(\.key)).subtracting(used), of: nginx, connection)
     }
 
@@ -308,7 +307,7 @@ package final class SiteRelease: SiteChange {
                 remedy: "Move it away, and repeat the command.")
         }
         try Transaction.remove(own, from: current)
-        let all = try Inventory(current, rest).sites
+        let all = try Inventory(current, rest).sitesInUse
         let remaining = all.filter(\.isManaged)
         let needsTimer = remaining.contains { ($0.hasCombinedFile && !$0.hasOwnTimer) || $0.entry?.usesTimer == true }
         if !needsTimer, !needsChallenge, !staysInGroup, nginx.isDefault, SyncTimer.isEnabled() {
@@ -320,7 +319,7 @@ package final class SiteRelease: SiteChange {
         try state.save(remaining, current)
         for site in sites where site.renewal != nil { try Site(site, nginx).renewalState.forget() }
         if !needsChallenge { for directory in challenge.directories.reversed() { rmdir(directory) } }
-        let hasJoinedSites = remaining.contains { if case .joined = $0.origin { true } else { false } }
+        let hasJoinedSites = remaining.contains(where: \.isJoined)
         guard rest.sites.isEmpty, !staysInGroup, !hasJoinedSites else {
             try Transaction.run(current) { try rest.save(nginx, in: $0) }
             return all

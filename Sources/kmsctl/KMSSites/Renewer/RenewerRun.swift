@@ -211,7 +211,6 @@ package final class RenewerRun {
 
     private func report(problem: String?) throws {
         var report: ServerReport = ServerReport(.renewer)
-        report.problem = problem.map(ServerReport.bounded)
         let ordered: [Outcome] = outcomes.filter { $0.failure != nil } + outcomes.filter { $0.failure == nil }
         report.sites = ordered.prefix(ServerReport.maxSites).map { outcome in
             var cause: String? = outcome.failure.map {
@@ -226,6 +225,7 @@ package final class RenewerRun {
             return site
         }
         report.setFindings(outcomes.flatMap(\.rotation) + renewer.machineFindings())
+        if let problem { report.addFailure(problem) }
         try renewer.session.get().send(report)
     }
 }

@@ -18,7 +18,7 @@ package enum RenewerTimer {
         let cause: String
         if !isDefault(state) {
             cause = "reads only \(RenewerFolder.defaultDirectory)"
-        } else if !Timers.hasSystemd || (try? Timers.systemctl("cat", name)) == nil {
+        } else if !Systemd.isRunning || (try? Systemd.systemctl("cat", name)) == nil {
             cause = "is not installed, or systemd is not running"
         } else {
             return try checkReadable(variables)
@@ -40,15 +40,15 @@ package enum RenewerTimer {
     /// Returns whether it was not running.
     static func enable() throws -> Bool {
         guard !Timers().isRunning(name) else { return false }
-        try Timers.systemctl("enable", "--now", name)
-        try Timers.systemctl("is-active", name)
+        try Systemd.systemctl("enable", "--now", name)
+        try Systemd.systemctl("is-active", name)
         return true
     }
 
     static func disable() throws {
-        guard Timers.hasSystemd, Timers.isEnabled(name) else { return }
-        try Timers.systemctl("disable", "--now", name)
-        _ = try? Timers.systemctl("reset-failed", "kms-renewer.service")
+        guard Systemd.isRunning, Timers.isEnabled(name) else { return }
+        try Systemd.systemctl("disable", "--now", name)
+        _ = try? Systemd.systemctl("reset-failed", "kms-renewer.service")
         try StatusTimer.disableIfAlone()
     }
 }

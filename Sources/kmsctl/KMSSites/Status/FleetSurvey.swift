@@ -8,10 +8,10 @@ import KMSModel
 import KMSNginx
 import OpenSSLCrypto
 
-/// The table of who serves what, from the stored sites and from handshakes instead of reports.
-///
-/// Each handshake becomes an entry of a report, so that kmsd's rules judge it.
+/// Makes a handshake for each stored site with each given server, for a KMS that has no reports.
 package struct FleetSurvey {
+    private typealias Keys = [[UInt8]?: Sobject]
+
     private struct Subject {
         var key: String
         var groupID: String?
@@ -20,21 +20,37 @@ package struct FleetSurvey {
         var isDamaged: Bool = false
         /// What each responding server has sent, by its address.
         var sent: [String: Result<CertificateChain, TLSProbe.Failure>] = [:]
-
-        /// Whether the servers may be ahead of the stored chain.
-        var hasOwnCertificates: Bool { stored?.standing != .current }
     }
 
-    package private(set) var table: FleetTable = FleetTable()
-    private let view: FleetView
+    package let result: ProbedFleet
 
     /// - Parameter names: keys or server names; all stored sites if it is empty.
     package init(_ kms: any KeyManager, groupID: String?, names: [String], servers: [FleetProbe]) throws {
-        let objects: [Sobject] = try kms.inventory().filter { groupID == nil || $0.groupID == groupID }
-        let contents: GroupContents = try GroupContents(kms, objects: objects)
-        let keys: [Sobject] = objects.filter(\.isPrivateKey)
-        var subjects: [Subject] = try Self.subjects(named: names, in: contents, keys, canProbe: !servers.isEmpty)
-        let targets: [FleetProbe.Target] = subjects.map { .init(serverName: $0.serverName, stored: $0.stored) }
+        let objects = try kms.inventory().filter { groupID == nil || $0.groupID == groupID }
+        let contents = try GroupContents(kms, objects: objects)
+        let privateKeys = objects.filter(\.isPrivateKey)
+        let keys: Keys = Dictionary(privateKeys.map { ($0.publicKeyInfo, $0) }) { first, _ in first }
+        var subjects = try Self.subjects(named: names, in: contents, privateKeys, canProbe: !servers.isEmpty)
+        let outages = Self.shakeHands(for: &subjects, with: servers)
+
+        var inventory = FleetInventory()
+        for key in privateKeys where inventory.groups[key.groupID ?? ""] == nil {
+            inventory.groups[key.groupID ?? ""] = kms.view(key).group
+        }
+        inventory.keys = subjects.map {
+            .init(name: $0.key, groupID: $0.groupID ?? "", stored: Self.expected($0, keys))
+        }
+        let renewed = subjects.map(\.groupID).unique.filter { contents.renewer(ofGroup: $0) != nil }
+        let now = Timestamp.now.seconds
+        let answers = servers.map(\.address).unique.map { address in
+            (address, subjects.map { Self.entry($0, at: address, keys, now: now) }, outages[address])
+        }
+        result = ProbedFleet(inventory, renewedGroups: Set(renewed.map { $0 ?? "" }), servers: answers, at: now)
+    }
+
+    /// Returns why each server that does not respond has failed, by its address.
+    private static func shakeHands(for subjects: inout [Subject], with servers: [FleetProbe]) -> [String: String] {
+        let targets = subjects.map { ($0.serverName, $0.stored) }
         var outages: [String: String] = [:]
         for server in servers {
             do throws(TLSProbe.Failure) {
@@ -45,47 +61,7 @@ package struct FleetSurvey {
                 outages[server.address] = error.reason
             }
         }
-
-        let now: Int64 = Timestamp.now.seconds
-        let keysByPublicKey = Dictionary(keys.map { ($0.publicKeyInfo, $0) }) { first, _ in first }
-        let groups: [String] = subjects.map { $0.groupID ?? "" }.unique
-        var inventory: FleetInventory = FleetInventory()
-        for key in keys where inventory.groups[key.groupID ?? ""] == nil {
-            inventory.groups[key.groupID ?? ""] = kms.view(key).group
-        }
-        inventory.keys = subjects.map { subject in
-            let chain: CertificateChain? = Self.reference(of: subject, keysByPublicKey)
-            let stored: FleetInventory.StoredChain =
-                chain.map { .readable(.init($0, storedAt: 0)) } ?? (subject.isDamaged ? .damaged : .missing)
-            return FleetInventory.Key(name: subject.key, groupID: subject.groupID ?? "", stored: stored)
-        }
-        // Nothing shows whether a renewer runs, so it counts as running.
-        let renewed: [String] = groups.filter { contents.renewer(ofGroup: $0.isEmpty ? nil : $0) != nil }
-        inventory.apps = [
-            .init(id: "", name: "", role: .renewer, groups: renewed, managedGroups: renewed, createdAt: now)
-        ]
-        var reports: [ReceivedReport] = []
-        for (number, address) in servers.map(\.address).unique.enumerated() {
-            inventory.apps.append(
-                .init(id: address, name: address, role: .server, groups: groups, managedGroups: [], createdAt: now))
-            var header: ServerReport = ServerReport(.server, host: address, version: "")
-            header.problem = outages[address].map { "it does not respond: \($0)" }
-            let sites: [SharedSite] = subjects.enumerated().map { index, subject in
-                SharedSite(id: index, site: Self.entry(subject, at: address, keysByPublicKey, now: now))
-            }
-            let time: Int64 = outages[address] == nil ? now : 0
-            reports.append(
-                ReceivedReport(
-                    id: number, appID: address, header: header, sites: sites, lastReport: time))
-        }
-        view = FleetView(inventory, reports: reports, visibleGroups: nil, clock: FleetClock(now: now))
-        table = FleetJudgement(view).table
-        table.servers.removeAll { $0.role == .renewer }
-    }
-
-    /// What the servers serve, by the key of each site.
-    package var servings: [String: [FleetTable.Serving]] {
-        Dictionary(grouping: table.servers.flatMap { view.servings(ofApp: $0.app_id, host: nil) }, by: \.site.key)
+        return outages
     }
 
     private static func subjects(named names: [String], in contents: GroupContents, _ keys: [Sobject], canProbe: Bool)
@@ -118,19 +94,20 @@ package struct FleetSurvey {
         return found.filter { seen.insert($0.key).inserted }
     }
 
-    /// The chain that all servers should serve. Without a current stored one, that is the newest of a key in the KMS.
-    private static func reference(of subject: Subject, _ keys: [[UInt8]?: Sobject]) -> CertificateChain? {
-        guard subject.stored == nil else { return subject.stored }
-        let served: [CertificateChain] = subject.sent.values.compactMap { try? $0.get() }
-        return served.filter { keys[$0.publicKeyInfo] != nil && covers($0, subject) }
+    /// The chain that all servers should serve. Without a stored one, that is the newest of a key in the KMS.
+    private static func expected(_ subject: Subject, _ keys: Keys) -> FleetInventory.StoredChain {
+        let served = subject.sent.values.compactMap { try? $0.get() }
+        let newest = served.filter { keys[$0.publicKeyInfo] != nil && covers($0, subject) }
             .max { ($0.validity.lowerBound, $0.expiry, $0.serial) < ($1.validity.lowerBound, $1.expiry, $1.serial) }
+        guard let chain = subject.stored ?? newest else { return subject.isDamaged ? .damaged : .missing }
+        return .readable(.init(chain, storedAt: 0))
     }
 
     private static func covers(_ chain: CertificateChain, _ subject: Subject) -> Bool {
         subject.serverName.map { [AlternativeName.dns($0)].notCovered(by: chain.names).isEmpty } ?? true
     }
 
-    private static func entry(_ subject: Subject, at address: String, _ keys: [[UInt8]?: Sobject], now: Int64)
+    private static func entry(_ subject: Subject, at address: String, _ keys: Keys, now: Int64)
         -> ServerReport.Site
     {
         let chain: CertificateChain? = try? subject.sent[address]?.get()
@@ -144,7 +121,7 @@ package struct FleetSurvey {
             key: subject.key, name: subject.serverName ?? subject.key, chain: chain,
             state: (fault?.state ?? .ok).rawValue, isFailure: fault != nil, cause: fault?.cause)
         entry.key = subject.key
-        entry.hasOwnCertificate = subject.stored != nil && subject.hasOwnCertificates
+        entry.hasOwnCertificate = subject.stored.map { $0.standing != .current }
         return entry
     }
 

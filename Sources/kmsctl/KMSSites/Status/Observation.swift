@@ -64,6 +64,8 @@ package struct Observation {
     var use: Use = .ownFiles
     /// A key file that has replaced the key reference in one of the site's blocks.
     var strayKeyFile: String?
+    /// Whether the site had a `server` block, and no block has its names now.
+    var hasLostClients: Bool = false
     /// Whether NGINX reads the certificate from a file that other programs can replace.
     var isPartlyAdopted: Bool = false
     var hasSiteList: Bool = true
@@ -96,6 +98,8 @@ package struct Observation {
     package var awaitsFirstStart: Bool = false
     /// The target of the handshake, if there was one.
     package var probe: TLSProbe?
+    /// What a handshake would select it with, also if none was made.
+    var target: TLSProbe?
     /// Whether its `server` blocks lack the name or the local address that a handshake needs.
     var isUnselectable: Bool = false
     /// What NGINX still serves from a file that is lost, if no store has that certificate.
@@ -136,6 +140,8 @@ package struct Observation {
     var keys: KeyVersions? {
         if case .shows(let keys) = kms { keys } else { nil }
     }
+
+    var hasLostKey: Bool { keys != nil && keys?.newest == nil }
 
     /// When the installed chain's key stops signing. If this run has not asked the KMS, an earlier one has.
     var keyExpiry: Int64? {

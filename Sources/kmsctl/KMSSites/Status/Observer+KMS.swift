@@ -5,6 +5,7 @@ import FoundationEssentials
 import KMSAdmin
 import KMSChains
 import KMSFleet
+import KMSNginx
 import KMSSupport
 import OpenSSLCrypto
 
@@ -46,9 +47,29 @@ extension Observer {
         }
     }
 
+    /// Looks for the reason why a site that kmsctl does not manage would fail. NGINX may use another credential or token.
+    func readForeignKey(of site: inout Site, _ depth: Depth, into seen: inout Observation) {
+        // The slot's own probe reports a KMS that fails.
+        guard let chain = seen.installed, let slot = slot(of: site), let isListed = try? slot.isListed(),
+            isListed || depth == .full
+        else { return }
+        let name = site.key ?? site.source?.engineKey?.label ?? ""
+        guard
+            case .success(let (named, version)) = Result(catching: {
+                (name.isEmpty ? nil : try slot.object(name), try slot.version(of: name, for: chain))
+            })
+        else { return }
+        if let version, !version.canSign {
+            site.key = (try? slot.kms().name(of: version)) ?? name
+            seen.kms = .shows(KeyVersions(canSign: [chain.publicKeyInfo: false]))
+        } else if version == nil, named != nil, depth == .full {
+            seen.defect = .keyMismatch
+        }
+    }
+
     /// A joined site's file is usually named after its key. Otherwise its server names show which stored site it means.
     func withKeyOfMissingFile(_ site: Site) -> Site {
-        guard case .joined = site.origin, KeyFileKind.referenceURI(inFile: site.keyFile) == nil,
+        guard site.isJoined, KeyFileKind.referenceURI(inFile: site.keyFile) == nil,
             let slot = slot(of: site),
             (try? slot.isListed()) == true
         else { return site }

@@ -68,6 +68,7 @@ package final class Observer {
             seen.schedule = timers.map { schedule(of: site, $0) } ?? .running
         }
         askNginx(about: site, depth, into: &seen)
+        if !site.isManaged, site.usesKMS, !seen.hasSigned { readForeignKey(of: &site, depth, into: &seen) }
         readRenewalState(of: site, into: &seen)
         return SiteStatus(site, seen)
     }
@@ -189,6 +190,7 @@ package final class Observer {
             guard let chain = found, !seen.hasPlaceholder else { return seen.defect = .missing(site.certificateFile) }
             seen.installed = chain
             seen.hasFormerKey = formerKeys.contains(keyOf: chain)
+            if site.source?.reference?.isFor(chain) == false { seen.defect = .keyMismatch }
             guard site.isManaged else { return }
             seen.needsRewrite = PrivateFile.exists(Transaction.backup(of: site.keyFile))
             guard let reference = KeyFileKind.referenceURI(inFile: site.keyFile) else {
@@ -212,13 +214,16 @@ package final class Observer {
     // MARK: NGINX
 
     private func askNginx(about site: Site, _ depth: Depth, into seen: inout Observation) {
+        if case .nothing = seen.use { return askNginx(aboutUnused: site, into: &seen) }
         guard site.usesKMS, case .ownFiles = seen.use else { return }
         let blocks = inventory.uses.sites(using: site.certificateFile)
         seen.serverNames = blocks.filter(\.acceptsTLS).map(\.names)
         seen.unusedNames = blocks.unused(of: seen.installed?.names ?? [])
         if let installed = seen.installed, blocks.contains(where: \.acceptsTLS) {
-            seen.isUnselectable = blocks.allSatisfy { $0.probe(for: installed) == nil }
+            seen.target = blocks.lazy.compactMap { $0.probe(for: installed) }.first
+            seen.isUnselectable = seen.target == nil
         }
+        if seen.target == nil, isRunning, hasLostTarget(&seen) { return }
         guard depth == .full, let chain = try? chain(in: site.certificateFile) else {
             if !isRunning { seen.served = .stopped }
             if isRunning, inventory.uses.awaitsReload(site.certificateFile) { seen.served = .notLoaded }
@@ -230,7 +235,30 @@ package final class Observer {
         seen.served = check.now()
         seen.hasOtherListener = seen.served.cause != nil && !isRunning
         guard !blocks.isEmpty, !chain.isPlaceholder else { return }
+        // This machine's clock may be slow.
+        let start = chain.validity.lowerBound
+        if start > seen.now, let kmsTime = slot(of: site)?.kmsTime, kmsTime >= start { return }
         seen.flaw = Replacement(of: nil, by: chain, rules: host.rules).flaw
+    }
+
+    /// Whether an edit has taken the site from its clients, such as another block with its name, or the loss of `ssl`.
+    private func hasLostTarget(_ seen: inout Observation) -> Bool {
+        // A floating address can move to another server.
+        guard let target = seen.attempts.target, target.address.isLocal, let chain = seen.installed else {
+            return false
+        }
+        let served = Served(chain, at: target, host.nginx.control)
+        if case .other(_, let sent) = served, target.isNamed(in: sent) { return false }
+        (seen.target, seen.probe, seen.served) = (target, target, served)
+        return true
+    }
+
+    /// NGINX serves a deleted block until its next reload.
+    private func askNginx(aboutUnused site: Site, into seen: inout Observation) {
+        guard site.entry?.isPending == false || site.isJoined, let chain = seen.installed else { return }
+        seen.hasLostClients = !inventory.hasBlock(for: chain)
+        seen.target = seen.attempts.target
+        if case .served? = seen.target.map({ Served(chain, at: $0, host.nginx.control) }) { seen.served = .served }
     }
 
     // MARK: Renewal
@@ -250,7 +278,7 @@ package final class Observer {
     private func schedule(of site: Site, _ timers: Timers) -> Observation.Schedule {
         if case .container = site.origin { return .running }
         guard site.hasCombinedFile else { return .running }
-        if case .unit = site.renewedBy, Timers.hasSystemd, let timer = site.timer, !timers.isRunning(timer) {
+        if case .unit = site.renewedBy, Systemd.isRunning, let timer = site.timer, !timers.isRunning(timer) {
             return .doubtful(Timers.remedy(for: timer))
         }
         if site.hasOwnTimer {
@@ -258,7 +286,7 @@ package final class Observer {
             return timers.isRunning(timer) ? .running : .doubtful(Timers.remedy(for: timer))
         }
         let hasRunLately = record.lastRun ?? .min > host.rules.now - 2 * 3_600
-        guard Timers.hasSystemd, host.nginx.isDefault,
+        guard Systemd.isRunning, host.nginx.isDefault,
             site.renewal?.usesTimer != false || timers.isRunning(SyncTimer.name)
         else {
             return hasRunLately
@@ -278,6 +306,6 @@ extension SiteStatus {
         if observation.renewalFacts?.hasFailedCheck == true { return true }
         let last = observation.attempts
         let isReplaced = last.certificate != nil && last.certificate != observation.installed?.fingerprint
-        return !steps.isEmpty || severity == .failure || last.hasDeploymentFailed || last.hasRenewalFailed || isReplaced
+        return !steps.isEmpty || isBroken || isUnused || last.hasDeploymentFailed || last.hasRenewalFailed || isReplaced
     }
 }

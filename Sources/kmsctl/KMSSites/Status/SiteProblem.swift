@@ -15,15 +15,13 @@ package struct SiteProblem {
         return CommandFailure(cause.code, "\(sites): \(cause.message)\(label)", remedy: cause.remedy)
     }
 
-    package static func all(in statuses: [SiteStatus]) -> [SiteProblem] {
-        all(statuses.map { ($0, $0.state, $0.problem) })
-    }
+    package static func all(in statuses: [SiteStatus]) -> [SiteProblem] { all(statuses.map { ($0, $0.problem) }) }
 
-    package static func all(_ causes: [(SiteStatus, FindingKind, CommandFailure?)]) -> [SiteProblem] {
+    package static func all(_ causes: [(SiteStatus, CommandFailure?)]) -> [SiteProblem] {
         var problems: [String: SiteProblem] = [:]
-        for case (let status, let state, let cause?) in causes {
-            problems[cause.sentence + state.name, default: SiteProblem(state: state, cause: cause)].statuses.append(
-                status)
+        for case (let status, let cause?) in causes {
+            let new = SiteProblem(state: status.state, cause: cause)
+            problems[cause.sentence + status.state.name, default: new].statuses.append(status)
         }
         return problems.sorted { $0.key < $1.key }.map(\.value)
     }

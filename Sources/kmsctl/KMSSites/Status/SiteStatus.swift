@@ -16,7 +16,14 @@ package struct SiteStatus {
 
     /// The worst cause and its remedy; nil if all is well.
     package var problem: CommandFailure? { differences.first?.problem }
-    package var severity: Finding.Level { differences.first?.kind.severity ?? .ok }
+    package var severity: Finding.Level { differences.first?.kind.level ?? .ok }
+    /// Whether it has a failure of its own, and does not just need a new certificate or key.
+    package var isBroken: Bool {
+        let needs: [FindingKind] = [.overdue, .unrenewed, .caUnreachable, .formerKey]
+        return differences.contains { $0.kind.level == .failure && !needs.contains($0.kind) }
+    }
+    /// Whether no `server` block has its files.
+    package var isUnused: Bool { if case .nothing = observation.use { true } else { false } }
 
     /// A block without a host name needs some certificate, but has no clients that would verify it.
     let isCatchAll: Bool
@@ -28,7 +35,7 @@ package struct SiteStatus {
         steps = observation.steps(for: site)
         isCatchAll = !site.usesKMS && site.hosts.isEmpty && observation.installed?.isSelfSigned == true
         let found = isCatchAll ? [] : SiteRules(site: site, seen: observation, steps: steps).all
-        differences = found.sorted { $0.kind.isWorse(than: $1.kind) }
+        differences = found.sorted { $0.kind.level > $1.kind.level }
         state = differences.first?.kind ?? Self.healthyState(of: site)
         if let attempt = observation.attempts.failure, steps.contains(attempt.step) { add(attempt) }
     }
@@ -41,22 +48,27 @@ package struct SiteStatus {
     /// The next step has failed before, so its cause is what the operator must fix.
     private mutating func add(_ attempt: SyncState.Failure) {
         var cause = CommandFailure(attempt.code, attempt.message, remedy: attempt.remedy)
-        guard severity == .failure, let problem else { return differences.insert((.stepFailed, cause), at: 0) }
+        guard isBroken, let problem else { return differences.insert((.stepFailed, cause), at: 0) }
         cause.message = "\(problem.message); sync could not repair that: \(cause.message)"
         differences[0].problem = cause
     }
 
-    package func has(_ trait: FindingKind.Trait) -> Bool { differences.contains { $0.kind.has(trait) } }
+    /// Whether the next renewal cannot succeed.
+    var preventsRenewal: Bool {
+        let causes: [FindingKind] = [
+            .keyMissing, .keyDisabled, .reverted, .fileUnusable, .caUnreachable, .interrupted, .chainUnusable,
+        ]
+        return isUnused || differences.contains { causes.contains($0.kind) }
+    }
 
     /// Whether its own files explain why NGINX would not start.
     var preventsStart: Bool {
-        differences.contains { $0.kind.row.question == .restart && $0.kind.severity == .failure }
+        differences.contains { $0.kind.row.question == .restart && $0.kind.level == .failure }
     }
 
     /// The worst difference for each question that has one.
     package var findings: [Finding] {
-        // No client gets a site that no block uses.
-        var answered: Set<Finding.Question> = state == .unused ? [.serving] : []
+        var answered: Set<Finding.Question> = []
         return differences.filter { answered.insert($0.kind.row.question).inserted }
             .map { kind, problem in
                 let isNewServer = kind == .nginxStopped && observation.awaitsFirstStart

@@ -37,6 +37,7 @@ final class SlotView {
     private lazy var knownContents: Result<GroupContents, any Error> = Result {
         try GroupContents(kms(), objects: listing.get()?.objects, known: chains)
     }
+    private(set) lazy var kmsTime: Int64? = access?.target.serverTime()
     /// The stored chains that were parsed, by key.
     private var chains: [String: CertificateChain] = [:]
     /// Without a listing, the keys whose chain this run has read or found missing.
@@ -107,7 +108,7 @@ final class SlotView {
 
     /// The key with which NGINX signs for this chain.
     func version(of name: String, for chain: CertificateChain) throws -> Sobject? {
-        let newest = try object(name)
+        let newest = name.isEmpty ? nil : try object(name)
         if newest?.pubKey.map(Array.init) == chain.publicKeyInfo, try isListed() { return newest }
         if let listed = try listing.get()?.byPublicKey[chain.publicKeyInfo] { return listed }
         guard let newest else { return nil }

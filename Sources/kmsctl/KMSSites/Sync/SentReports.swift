@@ -6,7 +6,7 @@ import KMSFleet
 import KMSNginx
 import KMSSupport
 
-/// The last sync's reports. A sync that cannot even read its sites sends them again, with its own failure.
+/// The last sync's reports. A sync that cannot even read its sites sends them again, with its own failure and new handshakes.
 ///
 /// A report without the sites would tell the KMS that their keys are unused.
 package struct SentReports: Codable {
@@ -41,17 +41,19 @@ package struct SentReports: Codable {
     /// - Parameter given: the path of NGINX's configuration, if it is not the default one.
     package static func resend(with finding: Finding, nginxConfiguration given: String?, _ options: ConnectionOptions) {
         let paths = LocalNginx.guessPaths(of: given)
+        let findings = [finding] + LastKnownSites.findings(pidFile: paths.pidFile)
         _ = resend(from: paths.pidFile + suffix, of: paths.configuration, options) { report in
-            report.problem = ServerReport.bounded(finding.detail)
             report.starts = finding.kind == .startFails ? false : nil
-            report.setFindings([finding])
+            report.setFindings(findings)
         }
     }
 
     /// Reports that the server no longer uses these keys. After an undo, no sync may be left to do that.
     static func withdraw(_ keys: Set<String>, of nginx: LocalNginx, _ options: ConnectionOptions) {
         let sent = resend(from: path(of: nginx), of: nginx.path, options) { report in
+            let names = report.sites.filter { keys.contains($0.key) }.map(\.name)
             report.sites.removeAll { keys.contains($0.key) }
+            report.findings?.removeAll { $0.parts?.allSatisfy(names.contains) == true }
         }
         sent?.save(for: nginx)
     }

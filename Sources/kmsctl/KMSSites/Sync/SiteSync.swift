@@ -9,8 +9,8 @@ import OpenSSLCrypto
 
 /// One run of `kmsctl nginx sync`: it observes each site, takes the steps of its status, and observes it again.
 ///
-/// The listing and the local files show which sites have changed. A fixed number of the others is checked in turn, for
-/// what only the CA, a handshake or a single lookup shows.
+/// The listing and the local files show which sites have changed. The others take turns, for what only a handshake, the CA
+/// or a single lookup shows.
 package final class SiteSync {
     package struct Options {
         package var renewal: Renewal.Options = Renewal.Options()
@@ -45,18 +45,11 @@ package final class SiteSync {
 
         package var site: Site { status.site }
 
+        /// Why the site was not deployed or renewed.
         package var failure: CommandFailure? {
             // A file that this run has written lets NGINX start.
             let awaitsStart = status.state == .nginxStopped && completed != nil
-            return status.severity == .failure && !awaitsStart ? status.problem : error
-        }
-
-        /// Status fails for this state, so only a run that sees a change warns of it.
-        package var warning: CommandFailure? {
-            let hasNewState: Bool = status.observation.attempts.state.map { $0 != status.state } ?? false
-            let hasChanged: Bool = hasNewState || completed != nil
-            return status.state == .formerKey && hasChanged && failure == nil
-                ? status.problem : nil
+            return status.isBroken && !awaitsStart ? status.problem : error
         }
     }
 
@@ -73,7 +66,6 @@ package final class SiteSync {
     /// Later renewals wait for the next run, so that the finished ones are deployed.
     private let renewalDeadline: Deadline = Deadline(milliseconds: 600_000)
 
-    private static var maxRoutineChecks: Int { 16 }
     private var move: KeyMove? { options.renewal.newKey.map(KeyMove.init) }
     private var now: Int64 { observer.host.rules.now }
 
@@ -119,14 +111,14 @@ package final class SiteSync {
         try recordMoves()
         try observer.formerKeys.keep(forSites: observer.inventory.sites)
         if options.coversGroup { forgetRemovedSites() }
-        unloadRemovedSites()
         let challenges = options.coversGroup ? updateChallenges() : nil
         let ownFailure = failure
         let start = options.coversGroup ? testStart() : nil
+        let others = options.coversGroup ? observeOtherSites() : []
         try save()
         if let challenges {
             SyncReporter(observer: observer, challenges: challenges, failure: ownFailure, start: start).send(
-                outcomes.map(\.status))
+                outcomes.map(\.status), others: others)
         }
         return outcomes
     }
@@ -139,35 +131,21 @@ package final class SiteSync {
         }
         try move?.check(sites, observer)
         let sites = move.map { sites.map($0.applied) } ?? sites
-        var routineChecks: [String?: Int] = [:]
-        func lastCheck(_ site: Site) -> Int64 {
-            observer.record[site].checked > now ? 0 : observer.record[site].checked
-        }
-        outcomes = sites.sorted { lastCheck($0) < lastCheck($1) }.map { site in
-            let quick = observer.status(of: site, .quick)
-            // Handshakes would only wait for the same outage.
-            if case .unavailable = quick.observation.kms, !options.checksAll {
-                return Outcome(status: quick, depth: .quick)
-            }
-            if !isUrgent(quick) {
-                let isDue = quick.observation.keys == nil || site.followsURL || isStale(lastCheck(site))
-                guard isDue, routineChecks[site.slot, default: 0] < Self.maxRoutineChecks else {
-                    return Outcome(status: quick, depth: .quick)
-                }
-                routineChecks[site.slot, default: 0] += 1
-            }
-            return Outcome(status: observer.status(of: site, .full), depth: .full)
-        }
+        let checks =
+            options.checksAll ? sites.map { (observer.status(of: $0, .full), .full) } : observer.checkInTurn(sites)
+        outcomes = checks.map { Outcome(status: $0.0, depth: $0.1) }
         for outcome in outcomes { try move?.checkCertified(outcome.status) }
     }
 
-    private func isUrgent(_ status: SiteStatus) -> Bool {
-        // KMS_NGINX_POLL_SECONDS is the interval for each site.
-        if case .container = status.site.origin, status.observation.keys == nil { return true }
-        return options.checksAll || status.isSuspect
+    /// The sites that the run has left out, or that kmsctl does not manage. They go into its report.
+    private func observeOtherSites() -> [SiteStatus] {
+        guard observer.groupSlots.contains(where: \.takesReports) else { return [] }
+        let synced = Set(outcomes.map(\.site.certificateFile))
+        let others = observer.inventory.sites.filter { !$0.isManaged || !synced.contains($0.certificateFile) }
+        let checks = observer.checkInTurn(others)
+        for (status, depth) in checks where !status.site.isManaged { observer.record.remember(status, depth) }
+        return checks.map(\.status)
     }
-
-    private func isStale(_ time: Int64) -> Bool { !(now - 3_600...now).contains(time) }
 
     private func observeAgain(_ index: Int, as site: Site? = nil) {
         let site = site ?? outcomes[index].site
@@ -237,7 +215,7 @@ package final class SiteSync {
     }
 
     private func canRenew(_ status: SiteStatus) -> Bool {
-        let isBlocked = status.state.severity == .failure && status.state.has(.preventsRenewal) && status.steps.isEmpty
+        let isBlocked = (status.isBroken || status.isUnused) && status.preventsRenewal && status.steps.isEmpty
         // The old key's failure is a reason for a move.
         return move != nil || (status.observation.keys != nil && !isBlocked)
     }
@@ -247,7 +225,8 @@ package final class SiteSync {
         guard options.ordersCertificates, !renewalDeadline.isOver, canRenew(status) else { return false }
         if status.observation.renewalFacts?.hasFailedCheck == true { return true }
         let last = status.observation.attempts
-        return status.steps.contains(.renew) || options.checksAll || last.hasRenewalFailed || isStale(last.checkedAtCA)
+        let isStale = !(now - 3_600...now).contains(last.checkedAtCA)
+        return status.steps.contains(.renew) || options.checksAll || last.hasRenewalFailed || isStale
     }
 
     /// Returns whether the site's status can have changed.
@@ -313,29 +292,9 @@ package final class SiteSync {
     private func forgetRemovedSites() {
         do {
             let names = try RemovedSites.forget(among: outcomes.map(\.status), observer)
-            outcomes.removeAll { names.contains($0.site.entry?.name ?? "") }
+            outcomes.removeAll { names.contains($0.site.entry?.name ?? $0.site.name) }
         } catch {
             failure = CommandFailure(error)
-        }
-    }
-
-    /// A joined site leaves the report with its `server` block. So NGINX must not go on serving it.
-    private func unloadRemovedSites() {
-        let nginx = observer.inventory.nginx
-        let own = Set(observer.inventory.sites.map { nginx.file($0.name + ".pem") })
-        let removed = observer.record.files(besides: observer.inventory.sites).subtracting(own).filter {
-            nginx.owns($0) && $0.hasSuffix(".pem") && PrivateFile.exists($0)
-        }
-        guard !removed.isEmpty, nginx.isRunning else { return }
-        let files = Output.firstFew(removed.sorted())
-        do {
-            try nginx.excludingAgents { try Transaction(nginx.server).testAndReload(nginx) }
-            Output.note("NGINX was reloaded, because no server block uses \(files) anymore")
-        } catch {
-            let cause = CommandFailure(error)
-            failure = CommandFailure(
-                cause.code, "NGINX may still serve \(files), which no server block uses: \(cause.message)",
-                remedy: [cause.remedy, "Then reload NGINX."].compactMap(\.self).joined(separator: " "))
         }
     }
 
@@ -385,8 +344,10 @@ package final class SiteSync {
         for outcome in outcomes { observer.record.remember(outcome.status, outcome.depth) }
         let lastFile = observer.record.metricsFile.flatMap { PrivateFile.exists($0) ? $0 : nil }
         observer.record.metricsFile = options.metricsFile.map(Target.absolute) ?? lastFile
-        if !options.checksAll { observer.record.lastRun = now }
-        try observer.record.save(observer.inventory.sites.filter(\.isManaged), observer.host.nginx)
+        if !options.checksAll { (observer.record.lastRun, observer.record.turn) = (now, observer.record.turn &+ 1) }
+        let inventory = observer.inventory
+        let isInGroup = inventory.hasServerFile || inventory.sites.contains(where: \.isManaged)
+        try observer.record.save(isInGroup ? inventory.sites.filter(\.usesKMS) : [], observer.host.nginx)
     }
 }
 

@@ -20,22 +20,18 @@ struct SyncReporter {
     private var now: Int64 { observer.host.rules.now }
     private var startFailure: CommandFailure? { if case .failure(let cause)? = start { cause } else { nil } }
 
-    /// - Parameter statuses: those that the run has. The other sites get a quick check.
-    func send(_ statuses: [SiteStatus]) {
+    /// - Parameter others: the sites that the run has only observed.
+    func send(_ statuses: [SiteStatus], others: [SiteStatus]) {
         guard !observer.groupSlots.isEmpty else { return }
-        let known = Dictionary(statuses.map { ($0.site.certificateFile, $0) }) { first, _ in first }
         var record = RunRecord(path: RunRecord.path(of: nginx))
         defer { record.save(to: RunRecord.path(of: nginx)) }
-        let siteFailure = statuses.first { $0.severity == .failure }?.problem
+        let siteFailure = statuses.first(where: \.isBroken)?.problem
         let cause = [failure, siteFailure, startFailure].compactMap(\.self).first
         record.end(SyncTimer.command(for: nginx), with: cause, isRechecked: failure == nil, at: now)
 
         // An adoption has no access to the other endpoints.
         let isThorough = observer.host.connection != nil && record.needsThoroughProbes(at: now)
-        let all = observer.inventory.sites.map { site in
-            if site.isManaged, let status = known[site.certificateFile] { return status }
-            return observer.status(of: site, .quick)
-        }
+        let all = (statuses + others).sorted { $0.site.name < $1.site.name }
         // The sites have failed already if the KMS is unreachable.
         let slots = observer.groupSlots.filter(\.takesReports)
         guard !slots.isEmpty else { return }
@@ -43,13 +39,14 @@ struct SyncReporter {
         let facts = probe(health, isThorough: isThorough)
         let machine = record.judge(facts, isThorough: isThorough, at: now)
         // The table shows a site's warnings in its own way.
-        let findings = health.distinctSites.flatMap(\.findings).filter { $0.level == .failure } + machine
+        let failures = health.distinctSites.flatMap(\.findings).filter { $0.level == .failure }
 
         let otherSites = all.filter { !$0.site.isManaged && $0.site.usesKMS }.map(
             \.observation.installed?.publicKeyDigest)
         let unmanaged = (otherSites + upstreamKeys()).map { $0 ?? ServerReport.unidentifiedKey }.unique
 
         let doubts = health.doubts
+        let keyFiles = health.keyFileFindings
         var sent = SentReports(of: nginx)
         for slot in slots {
             let own = all.filter { $0.site.isManaged && $0.site.key != nil && observer.slot(of: $0.site) === slot }
@@ -59,7 +56,8 @@ struct SyncReporter {
             if slot.access != nil { report.second_kms = secondKMSs(of: slot, facts, machine) }
             if !unmanaged.isEmpty { report.unmanaged_keys = Array(unmanaged.prefix(ServerReport.maxUnmanagedKeys)) }
             report.setDoubts(doubts)
-            report.setFindings(findings)
+            report.setFindings(failures + machine + keyFiles)
+            if own.count > report.sites.count { report.addTruncation(of: own.count) }
             sent.send(report, toSlot: slot.label, slot.kms)
         }
         sent.save(for: nginx)
@@ -98,7 +96,6 @@ struct SyncReporter {
         return facts
     }
 
-    /// The field for readers that know no findings. They take each problem in it for a failure.
     private func secondKMSs(of slot: SlotView, _ facts: MachineFacts, _ findings: [Finding]) -> [ServerReport.SecondKMS]
     {
         let others = (slot.access?.target.slot.endpoints.dropFirst() ?? []) + slot.fallbacks.map(\.endpoint)
@@ -116,11 +113,6 @@ struct SyncReporter {
         var report = ServerReport(.server)
         report.sites = Array((rows.filter(\.isFailure) + rows.filter { !$0.isFailure }).prefix(ServerReport.maxSites))
         report.challenges = renewers.values.map(\.thumbprint).sorted().compactMap { challenges[$0] }.first
-        if let cause = failure ?? startFailure {
-            report.problem = ServerReport.bounded(cause.message)
-        } else if rows.count > report.sites.count {
-            report.problem = "the report has only \(report.sites.count) of its \(rows.count) sites"
-        }
         if start != nil { report.starts = startFailure == nil }
         return report
     }

@@ -17,8 +17,6 @@ struct SyncState: Codable {
     }
 
     struct Entry: Codable {
-        /// When the site last had a full check, and when its CA was last asked.
-        var checked: Int64 = 0
         var checkedAtCA: Int64 = 0
         var caOutageStart: Int64?
         /// The step that failed in the last run.
@@ -27,6 +25,8 @@ struct SyncState: Codable {
         var certificate: String?
 
         var keyExpiry: Int64?
+        /// How a handshake selects the site, for when the configuration no longer shows that.
+        var target: TLSProbe?
         // For the metrics of a run that leaves this site out.
         var state: FindingKind?
         var hasRenewalFailed: Bool = false
@@ -36,6 +36,8 @@ struct SyncState: Codable {
     }
 
     private var sites: [String: Entry] = [:]
+    /// The number of runs, which decides whose turn it is.
+    var turn: UInt = 0
     var metricsFile: String?
     /// When a run last covered all sites.
     var lastRun: Int64?
@@ -45,22 +47,25 @@ struct SyncState: Codable {
     /// True from an adoption that has found NGINX stopped, until a sync sees NGINX running.
     var awaitsFirstStart: Bool?
 
-    private static func path(_ nginx: LocalNginx) -> String { nginx.configuration.pidFile + ".kms-sync" }
+    private static var suffix: String { ".kms-sync" }
 
-    init(_ nginx: LocalNginx) {
-        if let state = try? JSONDecoder().decode(
-            Self.self, from: Data(GivenFile(path: Self.path(nginx), limit: 64 << 20).bytes))
-        {
-            self = state
-        }
+    private static func path(_ nginx: LocalNginx) -> String { nginx.configuration.pidFile + suffix }
+
+    init(pidFile: String) {
+        let bytes = try? GivenFile(path: pidFile + Self.suffix, limit: 64 << 20).bytes
+        if let state = try? JSONDecoder().decode(Self.self, from: Data(bytes ?? [])) { self = state }
     }
 
-    /// The files of the last run's sites that none of these has.
-    func files(besides current: [Site]) -> Set<String> { Set(sites.keys).subtracting(current.map(\.certificateFile)) }
+    init(_ nginx: LocalNginx) { self.init(pidFile: nginx.configuration.pidFile) }
+
+    var targets: [TLSProbe] { sites.sorted { $0.key < $1.key }.compactMap(\.value.target) }
+
+    /// A block with a reverted key line has the certificate of a managed site.
+    private static func key(of site: Site) -> String { (site.isManaged ? "" : "other:") + site.certificateFile }
 
     subscript(site: Site) -> Entry {
-        get { (site.isManaged ? sites[site.certificateFile] : nil) ?? Entry() }
-        set { sites[site.certificateFile] = newValue }
+        get { sites[Self.key(of: site)] ?? Entry() }
+        set { sites[Self.key(of: site)] = newValue }
     }
 
     mutating func remember(_ status: SiteStatus, _ depth: Observer.Depth) {
@@ -69,14 +74,13 @@ struct SyncState: Codable {
         // A quick check cannot see that this has ended.
         let isUnseen = entry.state == .keyRotated && seen.keys == nil
         if depth == .full || !isUnseen { entry.state = status.state }
-        if depth == .full {
-            entry.checked = seen.now
-            entry.certificate = seen.installed?.fingerprint
-        }
+        if depth == .full { entry.certificate = seen.installed?.fingerprint }
         entry.keyExpiry = seen.keyExpiry
+        entry.target = status.isUnused && !seen.hasSigned ? nil : seen.target
         let failedStep = entry.failure?.step
-        entry.hasRenewalFailed = failedStep?.changesStore == true || status.has(.preventsRenewal)
-        entry.hasDeploymentFailed = failedStep?.changesStore == false || status.state.severity == .failure
+        entry.hasRenewalFailed = failedStep?.changesStore == true || status.preventsRenewal
+        entry.hasDeploymentFailed =
+            failedStep?.changesStore == false || (status.isBroken && status.state.level == .failure)
         entry.servedValidity = seen.servedChain?.validity ?? entry.servedValidity
         entry.storedValidity = seen.storedChain?.validity ?? entry.storedValidity
         self[status.site] = entry
@@ -90,10 +94,11 @@ struct SyncState: Codable {
             ] { _ = try PrivateFile.remove(file) }
             return
         }
-        sites = Dictionary(all.map { ($0.certificateFile, self[$0]) }) { first, _ in first }
+        sites = Dictionary(all.map { (Self.key(of: $0), self[$0]) }) { first, _ in first }
         try PrivateFile.replace(Self.path(nginx), with: Array(JSONEncoder().encode(self)), mode: 0o600)
         // A site with its own timer has its own metrics.
-        if let metricsFile { try RunMetrics.write(all.filter { !$0.hasOwnTimer }.flatMap(metrics), to: metricsFile) }
+        let synced = all.filter { $0.isManaged && !$0.hasOwnTimer }
+        if let metricsFile { try RunMetrics.write(synced.flatMap(metrics), to: metricsFile) }
     }
 
     private func metrics(of site: Site) -> [RunMetrics] {

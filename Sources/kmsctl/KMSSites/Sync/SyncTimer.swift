@@ -19,7 +19,7 @@ enum SyncTimer {
         let cause: String
         if !nginx.isDefault {
             cause = "reads only \(nginx.program?.configurationPath ?? NginxConfiguration.defaultPath)"
-        } else if !Timers.hasSystemd || (try? Timers.systemctl("cat", name)) == nil {
+        } else if !Systemd.isRunning || (try? Systemd.systemctl("cat", name)) == nil {
             cause = "is not installed, or systemd is not running"
         } else {
             return
@@ -30,14 +30,14 @@ enum SyncTimer {
     }
 
     static func enable() throws {
-        try Timers.systemctl("enable", "--now", name)
-        try Timers.systemctl("is-active", name)
+        try Systemd.systemctl("enable", "--now", name)
+        try Systemd.systemctl("is-active", name)
         try StatusTimer.enable()
     }
 
     static func disable() throws {
-        try Timers.systemctl("disable", "--now", name)
-        _ = try? Timers.systemctl("reset-failed", "kms-nginx-sync.service")
+        try Systemd.systemctl("disable", "--now", name)
+        _ = try? Systemd.systemctl("reset-failed", "kms-nginx-sync.service")
         try StatusTimer.disableIfAlone()
     }
 }

@@ -7,7 +7,7 @@ import KMSSupport
 package final class Timers {
     /// Our units and NGINX's, by their state.
     private(set) lazy var units: Result<(active: Set<String>, failed: Set<String>), any Error> = Result {
-        let listing = try Self.systemctl(
+        let listing = try Systemd.systemctl(
             "list-units", "--state=active,failed", "--plain", "--no-legend", "--full", "kms-*", "kmsd.service",
             "nginx.service")
         // The columns are UNIT, LOAD, ACTIVE and more.
@@ -17,8 +17,6 @@ package final class Timers {
     }
 
     package init() {}
-
-    static var hasSystemd: Bool { Path.isTaken("/run/systemd/system") }
 
     static func renewal(of key: String) -> String { "kms-renew@\(key).timer" }
 
@@ -32,7 +30,7 @@ package final class Timers {
 
     /// Whether it runs now, and also after the next boot.
     func isRunning(_ timer: String) -> Bool {
-        guard Self.hasSystemd, Self.isEnabled(timer) else { return false }
+        guard Systemd.isRunning, Self.isEnabled(timer) else { return false }
         // Status reports a systemd that does not respond, and must not blame the timer.
         guard case .success(let units) = units else { return true }
         return units.active.contains(timer)
@@ -40,41 +38,6 @@ package final class Timers {
 
     /// The variables that systemd gives a timer's service, except those of its options file.
     static func environment(of timer: String) throws -> [String: String] {
-        try environment(ofService: timer.dropLast(".timer".count) + ".service")
-    }
-
-    /// The variables of a service, also those of the environment files that this user can read.
-    package static func completeEnvironment(ofService service: String) throws -> [String: String] {
-        guard hasSystemd else { return [:] }
-        var variables = try environment(ofService: service)
-        for line in try systemctl("show", "--value", "--property=EnvironmentFiles", "--", service).split(
-            separator: "\n")
-        {
-            guard let end = line.firstRange(of: " (ignore_errors=")?.lowerBound,
-                let file = try? OptionsFile(path: String(line[..<end]))
-            else { continue }
-            variables.merge(file.variables) { _, later in later }
-        }
-        return variables
-    }
-
-    private static func environment(ofService service: String) throws -> [String: String] {
-        let common = try systemctl("show-environment").split(separator: "\n").map(String.init)
-        let own = try systemctl("show", "--value", "--property=Environment", "--", service).shellWords ?? []
-        var variables: [String: String] = [:]
-        for entry in common + own {
-            let name = entry.prefix { $0 != "=" }
-            variables[String(name)] = String(entry.dropFirst(name.count + 1))
-        }
-        return variables
-    }
-
-    @discardableResult
-    static func systemctl(_ arguments: String...) throws -> String {
-        let (output, failure) = try Subprocess.capture(["systemctl"] + arguments, environment: .basic)
-        guard let failure else { return output }
-        throw CommandFailure(
-            .input, "`systemctl \(arguments.joined(separator: " "))` \(failure.reason): \(output)",
-            remedy: "See `systemctl status 'kms-*'`.")
+        try Systemd.environment(ofService: timer.dropLast(".timer".count) + ".service")
     }
 }

@@ -62,7 +62,7 @@ struct AgentDeploy: ParsableCommand {
     func run() throws {
         var server = WebServer(test: testCommand, reload: reloadCommand)
         (server.nginxConfiguration, server.address, server.confirms) = (
-            nginxConf, connect.flatMap(SocketAddress.init), !noConfirm
+            nginxConf, connect.flatMap(SocketAddress.init(_:)), !noConfirm
         )
         let deployment = Deployment(
             key: key, store: ChainStore(file: store.chainFile), output: output, server: server,

@@ -68,7 +68,7 @@ struct DoctorCommand: ParsableCommand {
         let isUTF8 = Environment.isUTF8
         var shownRemedies: Set<String> = []
         var diagnosis = Diagnosis(showsProgress: !options.json) { step in
-            guard !options.json, step.detail != Diagnosis.Step.notTried else { return }
+            guard !options.json else { return }
             let name = step.step.rawValue
             let title = name + String(repeating: " ", count: max(1, 15 - name.count))
             let symbol = step.state.symbol(isUTF8: isUTF8)

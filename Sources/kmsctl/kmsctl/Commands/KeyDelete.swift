@@ -78,20 +78,14 @@ struct KeyDelete: ParsableCommand {
         try kms.use(of: key, allVersions: key.kid != target.id).permitDeletion(of: target.name, isFinal: true)
     }
 
-    /// The deletion's own notice names only the servers that use the key for a site.
-    private func noteOtherUsers(of target: KeyTarget, in kms: any KeyManager) throws {
-        guard kms.serversNotice(of: target) == nil, let key = try kms.existing(target.id),
-            case .used(let servers) = try kms.use(of: key, allVersions: false)
-        else { return }
-        Output.note("warning: these servers still use \"\(target.name)\": \(Output.firstFew(servers))")
-    }
-
     private func run(_ change: KeyChange, in kms: any KeyManager, when: String) throws {
         try versions.run(change, keys: names, in: kms, options) { keys in
             if !isTrial, !force { try keys.forEach { try requireUnused($0, in: kms) } }
             let things = try keys.map { key in
-                let notice: String? = key.isDeleted ? nil : try kms.deletionNotice(of: key)
-                if isTrial, !options.json { try noteOtherUsers(of: key, in: kms) }
+                let notices =
+                    key.isDeleted
+                    ? [] : [kms.serversNotice(of: key), try kms.deletionNotice(of: key)].compactMap(\.self)
+                let notice: String? = notices.isEmpty ? nil : notices.joined(separator: "; ")
                 return Deletion(kind: "key", id: key.id, name: key.name, path: "", idKey: "kid", notice: notice)
             }
             try deletion.confirm(things, when: when, options)

@@ -135,8 +135,9 @@ extension KeyCommand {
             let change = KeyChange.revoke(isCompromised: compromised)
             try versions.run(change, keys: [key.name], in: client, key.options) { keys in
                 if !yes || !key.options.json {
+                    keys.compactMap(client.serversNotice).forEach(Output.note)
                     // A failed lookup must not hold up a revocation.
-                    keys.compactMap { try? (client as? AdminClient)?.deletionNotice(of: $0) }.forEach(Output.note)
+                    keys.compactMap { try? (client as? AdminClient)?.usageNotice(of: $0) }.forEach(Output.note)
                 }
                 let names = keys.map(\.name).joined(separator: ", ")
                 if !yes { try Confirmation(verb: "revoke").ask("Revoke key \(names) permanently?") }

@@ -26,7 +26,9 @@ struct NginxCheck: ParsableCommand {
             sites.names, what: "site with a key in the KMS")
         let statuses = chosen.map { observer.status(of: $0, .full) }
         let isUp = anySite && statuses.contains(where: \.observation.hasSigned)
-        let byFailure = Dictionary(grouping: statuses) { $0.has(.affectsClients) && $0.state != .unused && !isUp }
+        let byFailure = Dictionary(grouping: statuses) { status in
+            !isUp && status.findings.contains { $0.level == .failure && [.serving, .restart].contains($0.question) }
+        }
         let signed = (byFailure[false] ?? []).filter(\.observation.hasSigned)
         try signed.forEach(show)
         for problem in SiteProblem.all(in: byFailure[false] ?? []) { Output.note(problem.failure.message) }

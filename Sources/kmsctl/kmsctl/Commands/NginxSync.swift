@@ -49,7 +49,9 @@ struct NginxSync: ParsableCommand {
 
     func run() throws {
         guard !beforeStart else {
-            return try SyncReport.show(BootSync.run(nginx.nginxConf, options), asJSON: options.json)
+            let outcomes = try BootSync.run(nginx.nginxConf, options)
+            try SyncReport.show(outcomes, asJSON: options.json)
+            return try SyncReport.fail(outcomes, asJSON: options.json)
         }
         var settings = SiteSync.Options()
         settings.renewal.names = domains.names
@@ -71,6 +73,7 @@ struct NginxSync: ParsableCommand {
                 let outcomes = try reporting(.runFailed) { try sync.run(chosen) }
                 if options.json { try SyncReport.show(configured: sync.configuredFiles) }
                 try SyncReport.show(outcomes, asJSON: options.json)
+                try SyncReport.fail(outcomes, includesNeeds: true, asJSON: options.json)
                 if let failure = sync.failure { throw failure }
             }
         }

@@ -166,7 +166,7 @@ struct RenewerCommand: ParsableCommand {
             case (false, _):
                 lines.append(handover ?? "To add a web server, run: kmsctl server add NAME --group \(group.shellWord)")
             }
-            return directory.state == nil ? lines + StatusTimer.advice : lines
+            return lines
         }
     }
 

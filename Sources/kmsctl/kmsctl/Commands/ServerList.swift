@@ -36,7 +36,7 @@ struct ServerList: ParsableCommand {
             predates_restore = server.predates_restore
             sites = server.sites
             not_after = FleetText.time(server.not_after)
-            problem = server.problem ?? FleetRules.problems(of: server).first { $0.question == .failover }?.detail
+            problem = server.problem
         }
     }
 

@@ -107,10 +107,10 @@ struct SiteListCommand: ParsableCommand {
                 .input, "kmsctl stores no certificates in this KMS, so it knows no sites",
                 remedy: "Specify server names and servers: kmsctl site list NAME --connect HOST.")
         }
-        let survey: FleetSurvey = try FleetSurvey(
-            kms, groupID: groupID, names: names, servers: connect.compactMap(FleetProbe.init))
-        let servings: [String: [FleetTable.Serving]] = survey.servings
-        var rows = survey.table.sites.map { Row($0, servings: servings[$0.key]) }
+        let survey: ProbedFleet = try FleetSurvey(
+            kms, groupID: groupID, names: names, servers: connect.compactMap(FleetProbe.init)
+        ).result
+        var rows = survey.table.sites.map { Row($0, servings: survey.servings[$0.key]) }
         // Only the renewer's report shows that.
         for index in rows.indices { rows[index].unproven = nil }
         return (rows, survey.table.servers, !connect.isEmpty)

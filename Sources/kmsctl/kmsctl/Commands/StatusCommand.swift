@@ -23,9 +23,9 @@ struct StatusCommand: ParsableCommand {
     @OptionGroup var directory: RenewerStateOption
     @Flag(name: .shortAndLong, help: "Print nothing unless someone must act, as for cron.")
     var quiet: Bool = false
-    @Flag(help: "Also run the alarm command of /etc/kms-pkcs11/status.conf, as kms-status.timer does.")
+    @Flag(help: "Also mail root, or run the command in /etc/kms-pkcs11/status.conf, as kms-status.timer does.")
     var alarm: Bool = false
-    @Flag(help: "Only send a test alarm with that command.")
+    @Flag(help: "Only send a test alarm.")
     var testAlarm: Bool = false
     @OptionGroup var options: ConnectionOptions
 

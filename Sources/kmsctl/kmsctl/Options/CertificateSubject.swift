@@ -337,7 +337,8 @@ struct CertificateSubject {
                 observer.inventory.sites.filter { $0.name == site.name })
         }
         // The command has printed its one JSON value.
-        try options.json ? SyncReport.fail(outcomes, asJSON: true) : SyncReport.show(outcomes, asJSON: false)
+        if !options.json { try SyncReport.show(outcomes, asJSON: false) }
+        try SyncReport.fail(outcomes, asJSON: options.json)
         guard outcomes.contains(where: { $0.status.observation.ignoresStoredChain }) else { return }
         throw CommandFailure(
             .data, "the stored certificate is not served, because \(site.certificateFile) is newer or has other names",

@@ -25,7 +25,7 @@ struct SiteBatch {
 
     mutating func add(_ failure: CommandFailure, of site: String) {
         var failure = failure
-        if namesSites, !failure.message.contains(site) { failure.message = "\(site): \(failure.message)" }
+        if namesSites { failure.message = "\(site): \(failure.message)" }
         failures.append(failure)
     }
 

@@ -26,7 +26,7 @@ enum SyncReport {
         for file in files { try Output.line(FileEvent(file: file)) }
     }
 
-    /// Prints what has changed, and fails if a site has failed.
+    /// Prints what has changed.
     static func show(_ outcomes: [SiteSync.Outcome], asJSON: Bool) throws {
         for outcome in outcomes where outcome.completed != nil {
             let site = outcome.site
@@ -43,12 +43,18 @@ enum SyncReport {
                 )
             }
         }
-        for warning in outcomes.compactMap(\.warning) where !asJSON { Output.note("warning: \(warning.sentence)") }
-        try fail(outcomes, asJSON: asJSON)
     }
 
-    static func fail(_ outcomes: [SiteSync.Outcome], asJSON: Bool) throws {
-        try SiteProblem.all(outcomes.map { ($0.status, $0.status.state, $0.failure) }).fail(asJSON: asJSON)
+    /// Fails for each site that was not deployed or renewed.
+    ///
+    /// - Parameter includesNeeds: whether to fail for a site that is served, but needs a new certificate or key.
+    static func fail(_ outcomes: [SiteSync.Outcome], includesNeeds: Bool = false, asJSON: Bool) throws {
+        let causes = outcomes.map { outcome in
+            let status = outcome.status
+            let hasNeed = includesNeeds && status.severity == .failure && !status.isBroken
+            return (status, outcome.failure ?? (hasNeed ? status.problem : nil))
+        }
+        try SiteProblem.all(causes).fail(asJSON: asJSON)
     }
 
     /// Prints the steps, and fails for the sites that no step would repair.

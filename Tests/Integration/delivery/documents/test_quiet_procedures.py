@@ -197,7 +197,7 @@ def test_removing_an_adopted_site(center):
     kms.shell("kmsctl server add web1 --group web")
     center.hand_over(web)
     do(center, web, "kmsctl nginx adopt web1.kms")
-    follow(center, web, "Remove a site", "nginx sync", shop="old", **{"kmsctl": "! kmsctl"})
+    follow(center, web, "Remove a site", "nginx sync", shop="old")
     follow(center, kms, "Remove a site", "site remove", shop="old")
     assert_no_failure(center)
 

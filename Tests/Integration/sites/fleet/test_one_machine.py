@@ -60,7 +60,7 @@ def reader(binaries, tmp_path_factory):
             reader.variables = {"REQUESTS_CA_BUNDLE": "/root/pebble.pem"}
             reader.shell(f"systemctl daemon-reload; systemctl start nginx; {certbot(WWW)}")
             reader.machine.write("/etc/nginx/conf.d/www.conf", SITE)
-            reader.setup_output = reader.shell(f"""systemctl restart nginx
+            reader.shell(f"""systemctl restart nginx
                 LEGO_CA_CERTIFICATES=pebble.pem {SETUP} --acme-email a@example.com --acme-server {directory}
                 kmsctl server add web1 --group web""")
             yield reader
@@ -201,12 +201,12 @@ def test_the_alarm_by_mail(reader):
         wait_until(lambda: "queue is empty" in reader.shell("mailq"), "the deliveries")
         return re.findall(r"Subject: kmsctl status on \S+ (.*)", reader.shell("cat /var/mail/*"))
 
-    assert "names no alarm command" in reader.shell("! kmsctl status --test-alarm")
-    advice = re.search(r"(?s)echo 'KMSCTL_ALARM.*--test-alarm", reader.setup_output)[0]
-    assert "Replace ADDRESS" in reader.shell(advice.replace("kmsctl", "! kmsctl"))
-    assert "the alarm has failed" in reader.shell("! kmsctl status")
-    reader.shell(advice.replace("ADDRESS", "root"))
-    reader.shell(code_block("nginx.md", "--test-alarm").replace("admin@example.com", "root"))
+    # Postfix came after the setup, and no alarm is configured.
+    reader.shell("kmsctl status --test-alarm")
+    reader.machine.write(
+        "/etc/kms-pkcs11/status.conf", code_block("status.md", "alarms/mail").replace("admin@example.com", "root")
+    )
+    reader.shell(code_block("nginx.md", "--test-alarm"))
     # kmsd's failure to start at boot hurts no client, so it has no mail of its own yet.
     changes = (":", "systemctl disable kmsd", "systemctl stop kmsd", ":", "rm -r /run/kms-status")
     for change in (*changes, "systemctl enable --now kmsd", ":"):

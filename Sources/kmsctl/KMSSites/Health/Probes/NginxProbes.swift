@@ -9,10 +9,6 @@ import KMSSupport
 import OpenSSLCrypto
 
 extension MachineFacts {
-    package mutating func probeModule(of nginx: LocalNginx) {
-        if !nginx.hasModule { missingModule = (nginx.path, NginxProgram.moduleRemedy) }
-    }
-
     package mutating func probeSettings(_ digest: SettingsDigest, file: String, _ nginx: NginxConfiguration) {
         if LoadedState(nginx)?.hasOtherSettings(than: digest) == true { changedSettingsFile = file }
     }
@@ -57,7 +53,9 @@ extension MachineFacts {
     mutating func probeLoaders(_ inventory: Inventory) {
         let nginx = inventory.nginx
         // The provider keeps the sites up, so nothing else shows the loss of the module.
-        if !inventory.isAdoptedWithoutModule, ProviderFile.installed(in: nginx) != nil { probeModule(of: nginx) }
+        if !inventory.isAdoptedWithoutModule, ProviderFile.installed(in: nginx) != nil, !nginx.hasModule {
+            missingModule = (nginx.path, NginxProgram.moduleRemedy)
+        }
         // With the module, this initializer cannot fail.
         if inventory.hasServerFile, nginx.hasModule, (try? LoaderSetup(nginx))?.file != nil {
             providerFileRepair = "kmsctl nginx adopt\(nginx.option)"

@@ -44,7 +44,7 @@ package final class RenewalCheck {
     }
 
     private func test(_ site: Site, timer: String) throws -> (outage: CAOutage?, summary: String) {
-        let isTimed = (usesSyncTimer || !site.isRenewedBySync) && Timers.hasSystemd && Timers.isEnabled(timer)
+        let isTimed = (usesSyncTimer || !site.isRenewedBySync) && Systemd.isRunning && Timers.isEnabled(timer)
         let inherited =
             try environments[timer] ?? (isTimed ? Timers.environment(of: timer) : ProcessInfo.processInfo.environment)
         environments[timer] = inherited
@@ -65,7 +65,7 @@ package final class RenewalCheck {
 
     /// Why nothing may renew a site that this machine does not serve.
     package static func stoppedTimer(_ timer: String, _ timers: Timers) -> CommandFailure? {
-        guard Timers.hasSystemd, !timers.isRunning(timer) else { return nil }
+        guard Systemd.isRunning, !timers.isRunning(timer) else { return nil }
         return CommandFailure(.input, "\(timer) is not running", remedy: Timers.remedy(for: timer))
     }
 

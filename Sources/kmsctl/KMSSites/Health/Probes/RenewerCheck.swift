@@ -91,7 +91,7 @@ extension MachineFacts {
 
 extension Renewer {
     fileprivate func timersEnvironment() throws -> [String: String] {
-        guard Timers.hasSystemd, Timers.isEnabled(RenewerTimer.name) else { return inherited }
+        guard Systemd.isRunning, Timers.isEnabled(RenewerTimer.name) else { return inherited }
         return try Timers.environment(of: RenewerTimer.name)
     }
 }

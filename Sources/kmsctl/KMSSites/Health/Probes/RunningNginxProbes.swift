@@ -26,11 +26,13 @@ extension MachineFacts {
     }
 
     /// Makes handshakes at the addresses that the sites' own checks leave out.
-    mutating func probeAddresses(of sites: [SiteStatus], _ inventory: Inventory) {
+    ///
+    /// - Parameter isThorough: whether to include the addresses on which only other blocks listen.
+    mutating func probeAddresses(of sites: [SiteStatus], _ inventory: Inventory, isThorough: Bool) {
         let control = inventory.nginx.control
         var own: [(site: String, chain: CertificateChain, probe: TLSProbe)] = []
         var others: [(site: String, chain: CertificateChain, address: String, probe: TLSProbe)] = []
-        for status in sites where status.severity != .failure {
+        for status in sites where !status.isBroken {
             guard let chain = status.observation.installed else { continue }
             for block in inventory.uses.sites(using: status.site.certificateFile) {
                 let title = block.names.first?.text ?? status.site.title
@@ -45,7 +47,7 @@ extension MachineFacts {
             // Further handshakes could each wait for their deadline.
             return
         }
-        for (site, chain, address, probe) in others.prefix(Self.maxHandshakes) {
+        for (site, chain, address, probe) in others.prefix(isThorough ? Self.maxHandshakes : 0) {
             switch Served(chain, at: probe, control) {
             case .served: continue
             case .other(_, let sent) where probe.isNamed(in: sent): continue
@@ -57,7 +59,7 @@ extension MachineFacts {
 }
 
 extension TLSProbe {
-    fileprivate func isNamed(in chain: CertificateChain) -> Bool {
+    func isNamed(in chain: CertificateChain) -> Bool {
         serverName.map { [.dns($0)].notCovered(by: chain.names).isEmpty } == true
     }
 }

@@ -25,7 +25,7 @@ package struct SecondKMSCheck {
         self.makesSignatures = makesSignatures
         areAllInFallback = sites.allSatisfy(\.observation.isInFallback)
         let served = sites.compactMap { status -> Key? in
-            guard let name = status.site.key, let chain = status.observation.installed, status.state != .unused else {
+            guard let name = status.site.key, let chain = status.observation.installed, !status.isUnused else {
                 return nil
             }
             return (status.site.title, name, chain)
@@ -55,8 +55,8 @@ package struct SecondKMSCheck {
         _ = try fallback.kms()
         if makesSignatures, let key = keys.first {
             let original = try? slot.version(of: key.name, for: key.chain)
-            let served = ServedKey(name: key.name, publicKey: key.chain.publicKeyInfo, binding: original?.rsa?.binding)
-            _ = try served.test(in: fallback)
+            try fallback.testSignatures(
+                ofKey: key.name, publicKey: key.chain.publicKeyInfo, binding: original?.rsa?.binding)
         }
         return areAllInFallback ? .ready : .partlyChecked
     }

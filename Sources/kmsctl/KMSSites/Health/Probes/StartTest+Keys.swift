@@ -14,37 +14,38 @@ extension StartTest {
             case failed(CommandFailure)
         }
 
-        private let configuration: NginxConfiguration
-        private let program: NginxProgram?
+        private let nginx: LocalNginx
+        private var configuration: NginxConfiguration { nginx.configuration }
 
-        package init(_ configuration: NginxConfiguration, program: NginxProgram?) {
-            self.configuration = configuration
-            self.program = program
-        }
+        package init(_ nginx: LocalNginx) { self.nginx = nginx }
 
-        /// - Parameters:
-        ///   - keys: values of `ssl_certificate_key` lines.
-        ///   - isExcludedByFIPS: whether a key needs our provider, which FIPS mode keeps OpenSSL from using.
-        package func run(_ keys: [String], isExcludedByFIPS: Bool) -> Outcome {
+        /// Loads the key references. Other keys can need a passphrase, or NGINX's own environment.
+        package func run(_ keys: [NginxKey]) -> Outcome {
             if let failure = lackOfEngines { return .failed(failure) }
-            if isExcludedByFIPS { return .failed(Self.fipsFailure) }
+            let needsProvider = keys.contains { $0.kind.isOwnFile || $0.kind == .ownName }
+            if needsProvider, nginx.loaders.isExcludedByFIPS { return .failed(Self.fipsFailure) }
             let certificates = configuration.certificatesByKey
-            let pairs = keys.compactMap { key in certificates[key].map { (key: key, certificate: $0) } }
-                .filter { !$0.certificate.contains("$") && !$0.certificate.hasPrefix("data:") }
+            let pairs = keys.filter { $0.kind == .reference || $0.kind == .nameReference }
+                .compactMap { key in certificates[key.value].map { (key: key.value, certificate: $0) } }
+                .filter { KeySource(withoutFile: $0.certificate) == nil }
             guard !pairs.isEmpty else { return .loaded([]) }
-            guard let program else { return .notRun(reason: "no nginx in PATH can be run") }
+            guard let program = nginx.program else { return .notRun(reason: "no nginx in PATH can be run") }
             switch program.test(pairs, of: configuration) {
             case .passed: return .loaded(Set(pairs.map(\.key)))
             case .notRun(let reason): return .notRun(reason: reason)
             case .failed(let output):
-                return .failed(Self.failure(output, usesEngine: pairs.contains { $0.key.hasPrefix("engine:") }))
+                let remedy =
+                    "Fix this error, or run doctor as root with the environment of NGINX, and its nginx in PATH."
+                return .failed(CommandFailure(.input, "NGINX cannot load its keys: \(output)", remedy: remedy))
             }
         }
 
         private var lackOfEngines: CommandFailure? {
-            let hasEngineKey = configuration.keys.contains { $0.hasPrefix("engine:") }
+            let hasEngineKey = configuration.keys.contains {
+                if case .engine? = EngineKey($0)?.loader { true } else { false }
+            }
             let usesEngine = hasEngineKey || !configuration.values(of: "ssl_engine").isEmpty
-            guard usesEngine, let program, !program.supportsEngines else { return nil }
+            guard usesEngine, let program = nginx.program, !program.supportsEngines else { return nil }
             return CommandFailure(
                 .input, "\(program.path) is built without OpenSSL engines, so it rejects ssl_engine and engine: keys",
                 remedy: "Remove them, and use key references, as \"Without engines\" in pkcs11.md says.")
@@ -57,14 +58,6 @@ extension StartTest {
                     + " so NGINX cannot use keys in the KMS",
                 remedy: "If your compliance policy allows it, load the provider in that file with `assume_fips = yes`"
                     + " (provider.md, FIPS).")
-        }
-
-        private static func failure(_ output: String, usesEngine: Bool) -> CommandFailure {
-            let hint = usesEngine ? "Check the key's label, and that NGINX loads our engine (pkcs11.md). " : ""
-            return CommandFailure(
-                .input, "NGINX cannot load its keys: \(output)",
-                remedy: hint
-                    + "Fix this error, or run doctor as root with the environment of NGINX, and its nginx in PATH.")
         }
     }
 }

@@ -29,7 +29,8 @@ package struct StartTest {
     func run(after last: Pass?) throws -> Pass {
         let current = try pass()
         if let last, last.files == current.files, (now - validity...now).contains(last.time) { return last }
-        let (output, failure) = try Subprocess.capture(["/bin/sh", "-c", nginx.testCommand], environment: .nginxTest)
+        let (output, failure) = try Subprocess.capture(
+            ["/bin/sh", "-c", nginx.testCommand], environment: nginx.testEnvironment)
         guard let failure else { return current }
         var problem = cause(in: output) ?? CommandFailure(.input, "its test \(failure.reason)", remedy: Self.remedy)
         problem.message = "NGINX would not start again: " + problem.message
@@ -58,7 +59,12 @@ package struct StartTest {
         if error.contains("cannot load certificate key"), let problem = lackOfLoader { return problem }
         // NGINX quotes a key's URI with its PIN, and an inline key.
         guard !["pin-value", "data:"].contains(where: { error.contains($0) }) else { return nil }
-        return CommandFailure(.input, error, remedy: Self.remedy)
+        guard error.contains("key \"engine:") else { return CommandFailure(.input, error, remedy: Self.remedy) }
+        return CommandFailure(
+            .input, error,
+            remedy:
+                "Check the key's label, that NGINX loads our engine (pkcs11.md), and the variables of \(NginxUnit.name)."
+        )
     }
 
     private var adopt: String { "`kmsctl nginx adopt\(nginx.option)`" }

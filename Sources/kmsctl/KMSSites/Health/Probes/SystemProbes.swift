@@ -32,8 +32,8 @@ extension MachineFacts {
     ///
     /// - Parameter lastRuns: when a run last recorded its own result, by its timer.
     mutating func probeUnits(_ timers: Timers, hasNginx: Bool, lastRuns: [String: Int64], at now: Int64) {
-        probeAlarm(timers)
-        guard Timers.hasSystemd else { return }
+        probeAlarm(timers, isNeeded: false)
+        guard Systemd.isRunning else { return }
         do {
             let units = try timers.units.get()
             var needed = ["kmsd.service", SyncTimer.name, RenewerTimer.name]
@@ -51,11 +51,13 @@ extension MachineFacts {
         }
     }
 
-    private mutating func probeAlarm(_ timers: Timers) {
+    /// - Parameter isNeeded: whether no other machine would announce this one's failures.
+    mutating func probeAlarm(_ timers: Timers, isNeeded: Bool) {
+        guard geteuid() == 0 else { return }
         do {
-            guard geteuid() == 0, try Alarm() != nil else { return }
+            guard let alarm = try Alarm() else { return lacksAlarm = isNeeded }
             alarmFailure = AlarmHistory.load().deliveryFailure
-            lacksAlarmTimer = Timers.hasSystemd && !timers.isRunning(StatusTimer.name)
+            lacksAlarmTimer = (isNeeded || !alarm.isDefault) && Systemd.isRunning && !timers.isRunning(StatusTimer.name)
         } catch {
             alarmFailure = CommandFailure(error).message
         }
@@ -74,7 +76,7 @@ extension MachineFacts {
 
     private static func lastRun(of service: String, at now: Int64) throws -> FailedRun {
         func number(_ property: String) throws -> Int64 {
-            let text = try Timers.systemctl("show", "--value", "--property=" + property, "--", service)
+            let text = try Systemd.systemctl("show", "--value", "--property=" + property, "--", service)
             guard let value = Int64(text.prefix(while: \.isNumber)) else {
                 throw CommandFailure(.input, "systemd shows no \(property) for \(service)")
             }

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-import CommandSupport
 import FoundationEssentials
 import Glibc
 import KMSSupport
 
-/// The `EnvironmentFile` of a renewal or deployment unit.
+/// An `EnvironmentFile` of a systemd unit.
 package struct OptionsFile {
     package private(set) var variables: [String: String] = [:]
     /// The variables whose earlier line a later one has replaced.
-    private(set) var repeatedNames: Set<String> = []
+    package private(set) var repeatedNames: Set<String> = []
 
     private static var remedy: String {
         "The file has systemd's format. Write NAME=value in UTF-8, and put each comment on a line of its own."
