@@ -51,8 +51,6 @@ package struct Reporter: Sendable {
     package let holder: RoleHolder
     /// When it was put on the list, in seconds since 1970.
     package let since: Int64?
-    /// Whether its role is from a release without reports, so that its kmsctl may be too.
-    package let isUpgraded: Bool
 }
 
 extension Backend {

@@ -42,14 +42,7 @@ package final class TrustAnchors {
 
     /// Each block is parsed alone, because a system's collection may have an unreadable one.
     private func certificates(in file: [UInt8]) -> [Certificate] {
-        var blocks: [[UInt8]] = [[]]
-        for line in file.split(whereSeparator: { $0 == UInt8(ascii: "\n") }) {
-            if line.starts(with: "-----BEGIN ".utf8) { blocks.append([]) }
-            blocks[blocks.count - 1] += line + [UInt8(ascii: "\n")]
-        }
-        return blocks.flatMap {
-            (try? KeyFile(Secret(String(decoding: $0, as: UTF8.self)), in: context).chain(in: context)) ?? []
-        }
+        ((try? PEM.blocks(in: Secret(file))) ?? []).flatMap { Certificate.all(in: Array(file[$0.range]), in: context) }
     }
 }
 

@@ -1,4 +1,4 @@
-internal import KMSSupport
+package import KMSSupport
 internal import TOMLKit
 
 /// A parsed TOML file whose every key knows its line.
@@ -56,13 +56,19 @@ package struct ConfigurationDocument {
 
     package var root: Table
 
-    package init(_ bytes: [UInt8]) throws(SyntaxError) {
-        let text: [UInt8]
-        do throws(GivenText.Failure) {
-            text = try GivenText.utf8(bytes)
+    package init(_ file: GivenFile) throws(SyntaxError) {
+        let text: Secret
+        do {
+            text = try file.text()
         } catch {
-            throw SyntaxError(line: error.line, reason: error.reason, remedy: error.remedy)
+            throw SyntaxError(line: 0, reason: "it \(error.reason)", remedy: "or check that this is the right file")
         }
+        try self.init(text: text)
+    }
+
+    /// - Parameter text: UTF-8 without a NUL.
+    package init(text secret: Secret) throws(SyntaxError) {
+        let text = secret.withBytes { Array($0) }
         let lines = try ConfigurationLines(text)
         let table: TOMLTable
         do {

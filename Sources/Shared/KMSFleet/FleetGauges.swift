@@ -2,8 +2,6 @@
 
 /// The metrics behind a fleet's alerts. kmsd serves them, and a cluster's renewer writes them.
 package struct FleetGauges: Sendable {
-    package typealias Gauge = (name: String, help: String, samples: [(state: String?, value: Int)])
-
     private enum State: String {
         case ok, stale, failing, silent, unreported, missing
     }
@@ -41,20 +39,16 @@ package struct FleetGauges: Sendable {
         }
     }
 
-    package var all: [Gauge] {
-        func samples(_ counts: [State: Int], _ states: [State]) -> [(state: String?, value: Int)] {
-            states.map { ($0.rawValue, counts[$0, default: 0]) }
+    package func write(to out: inout Exposition) {
+        func samples(_ counts: [State: Int], _ states: [State]) -> [(labels: Exposition.Labels, value: Int)] {
+            states.map { (["state": $0.rawValue], counts[$0, default: 0]) }
         }
-        return [
-            (
-                "kmsd_fleet_servers", "Web servers by state.",
-                samples(servers, [.ok, .stale, .failing, .silent, .unreported])
-            ),
-            (
-                "kmsd_fleet_renewers", "Renewers by state.",
-                samples(renewers, [.ok, .failing, .silent, .unreported, .missing])
-            ),
-            ("kmsd_fleet_site_problems", "Sites whose renewal needs attention.", [(nil, sitesWithProblem)]),
-        ]
+        out.add(
+            "kmsd_fleet_servers", .gauge, "Web servers by state.",
+            samples: samples(servers, [.ok, .stale, .failing, .silent, .unreported]))
+        out.add(
+            "kmsd_fleet_renewers", .gauge, "Renewers by state.",
+            samples: samples(renewers, [.ok, .failing, .silent, .unreported, .missing]))
+        out.add("kmsd_fleet_site_problems", .gauge, "Sites whose renewal needs attention.", sitesWithProblem)
     }
 }

@@ -40,7 +40,6 @@ package struct FleetView {
     private mutating func addServers(of app: FleetInventory.App, _ reports: [ReceivedReport]) {
         guard visibleGroups == nil || app.groups.contains(where: isVisible) else { return }
         let groups = Set(app.groups)
-        // A server of an earlier release never reports.
         if reports.isEmpty, app.role == .server {
             machines.append(Machine(app: app, role: .server, groups: groups, report: nil, isSilent: false))
         }

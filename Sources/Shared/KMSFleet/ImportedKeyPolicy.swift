@@ -6,8 +6,16 @@ package struct ImportedKeyPolicy: Codable, Equatable, Sendable {
         case keep, replace
         /// The default: replace the key, unless a fallback KMS depends on it.
         case automatic
-        /// The renewer was set up by a version that kept every key.
-        case undecided
+
+        /// A renewer of 0.2.0 kept every key, and later releases have stored that as `undecided`.
+        package init(from decoder: any Decoder) throws {
+            let word = try decoder.singleValueContainer().decode(String.self)
+            guard let choice = word == "undecided" ? .keep : Choice(rawValue: word) else {
+                throw DecodingError.dataCorrupted(
+                    .init(codingPath: decoder.codingPath, debugDescription: "unknown choice"))
+            }
+            self = choice
+        }
     }
 
     package var general: Choice

@@ -19,7 +19,7 @@ package struct RenewerRecord: Codable, Equatable, Sendable {
     package var httpPort: UInt16
     private var importedKeys: ImportedKeyPolicy?
 
-    package var keyPolicy: ImportedKeyPolicy { importedKeys ?? ImportedKeyPolicy(.undecided) }
+    package var keyPolicy: ImportedKeyPolicy { importedKeys ?? ImportedKeyPolicy(.keep) }
 
     package static var field: String { "kms-renewer" }
     package static var transitKey: String { "kms-renewer" }

@@ -28,12 +28,6 @@ package struct Timestamp: Sendable, Hashable, Comparable, CustomStringConvertibl
         guard date.year < 10_000 else { return nil }
     }
 
-    /// Reads an RFC 3339 time in UTC, and drops fractions of a second.
-    package init?(utc text: String) {
-        guard text.hasSuffix("Z") || text.hasSuffix("+00:00") else { return nil }
-        self.init(String(text.filter { $0 != "-" && $0 != ":" }.prefix(15)) + "Z")
-    }
-
     package var description: String {
         let (year, month, day) = date
         let rest = timeOfDay

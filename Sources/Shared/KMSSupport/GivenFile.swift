@@ -37,6 +37,8 @@ package struct GivenFile: Sendable {
     package var mode: UInt32
     /// The group that the permissions speak of.
     package var group: UInt32
+    /// Whether its path gives the same content again.
+    let canReopen: Bool
 
     /// Users other than owner and group may read it.
     package var isWorldReadable: Bool { FileExposure.isWorldReadable(mode: mode) }
@@ -59,10 +61,12 @@ package struct GivenFile: Sendable {
 
     /// What comes on standard input, to its end.
     package static func standardInput(limit: Int) throws(Failure) -> GivenFile {
-        try GivenFile(path: "standard input", STDIN_FILENO, limit, .patient)
+        try GivenFile(path: "standard input", STDIN_FILENO, limit, .patient, isStandardInput: true)
     }
 
-    private init(path: String, _ descriptor: CInt, _ limit: Int, _ pipes: Pipes) throws(Failure) {
+    private init(path: String, _ descriptor: CInt, _ limit: Int, _ pipes: Pipes, isStandardInput: Bool = false)
+        throws(Failure)
+    {
         var status = stat()
         guard fstat(descriptor, &status) == 0 else { throw Failure(errno) }
         let kind = status.st_mode & S_IFMT
@@ -73,6 +77,7 @@ package struct GivenFile: Sendable {
         }
         guard !isRegular || status.st_size <= limit else { throw Failure("is larger than \(limit) bytes") }
         self.path = path
+        canReopen = isRegular && !isStandardInput
         mode = isRegular ? UInt32(status.st_mode) & 0o7777 : 0
         group = UInt32(status.st_gid)
         var reader = DescriptorReader(descriptor, kind, isPatient: pipes == .patient)

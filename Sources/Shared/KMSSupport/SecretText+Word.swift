@@ -4,11 +4,12 @@ extension SecretText {
     ///
     /// - Parameter content: a whole file, or the value of a variable or setting.
     package static func word(_ content: Secret) throws(SecretTextError) -> Secret {
+        try requireUTF8(content)
         var word: [UInt8] = []
         // An array that grows would leave unwiped copies behind.
         word.reserveCapacity(content.count * 2)
         var isWord = true
-        let isDamaged = PlainText.utf8(content).withBytes { bytes in
+        _ = content.withBytes { bytes in
             transcode(bytes.makeIterator(), from: UTF8.self, to: UTF32.self, stoppingOnError: true) { unit in
                 // Visible ASCII needs none of Unicode's slow tables.
                 if (0x21...0x7E).contains(unit) { return word.append(UInt8(unit)) }
@@ -23,7 +24,7 @@ extension SecretText {
             }
         }
         let whole = Secret(copying: &word)
-        guard !isDamaged, isWord else { throw .noWord }
+        guard isWord else { throw .noWord }
         return try whole.withBytes { bytes throws(SecretTextError) in
             var rest = bytes[...]
             if let first = rest.first, rest.count > 1, first == rest.last, "\"'`".utf8.contains(first) {

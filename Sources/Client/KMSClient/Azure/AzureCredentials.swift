@@ -103,7 +103,7 @@ struct AzureCredentials {
         let content = try entry.credential { () throws(CredentialError) in
             try CredentialSource.content(of: entry.text ?? "", environment: scope.environment)
         }
-        var readings = SecretText.readings(of: content)
+        var readings = SecretText.readings(of: content, bytes: content)
         if let word = try? SecretText.word(content), !readings.contains(word) { readings.append(word) }
         return readings
     }

@@ -18,13 +18,13 @@ extension ConfigurationEntry {
     /// A file with certificates.
     func certificateFile(_ path: String) throws(ConfigurationError) -> CertificateFile {
         var file = try self.file(path)
-        return CertificateFile(path: file.path, content: try certificates(&file.bytes, of: file.path))
+        return CertificateFile(path: file.path, content: try certificates(file.takeContent(), of: file.path))
     }
 
     /// - Parameter name: of the bytes, for messages.
-    func certificates(_ bytes: inout [UInt8], of name: String) throws(ConfigurationError) -> KeyFile {
+    func certificates(_ bytes: Secret, of name: String) throws(ConfigurationError) -> KeyFile {
         try reading(name) { context in
-            try KeyFile.withCertificates(Secret(copying: &bytes), in: context)
+            try KeyFile.withCertificates(bytes, in: context)
         }
     }
 
@@ -47,7 +47,7 @@ extension ConfigurationEntry {
             }
             do throws(ConfigurationError) {
                 files.append(
-                    CertificateFile(path: file.path, content: try certificates(&file.bytes, of: file.path)))
+                    CertificateFile(path: file.path, content: try certificates(file.takeContent(), of: file.path)))
             } catch {
                 if isCertificate { throw error }
             }

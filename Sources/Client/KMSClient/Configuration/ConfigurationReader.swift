@@ -18,7 +18,7 @@ struct ConfigurationReader {
                 "\(file.path): every user of this machine can change the configuration file; chmod o-w it", .permission)
         }
         do throws(ConfigurationDocument.SyntaxError) {
-            root = try ConfigurationDocument(file.bytes).root
+            root = try ConfigurationDocument(file).root
         } catch {
             throw ConfigurationError(
                 (error.line > 0 ? "\(file.path):\(error.line)" : file.path) + ": \(error.reason); \(error.remedy)")

@@ -26,10 +26,9 @@ extension SlotRules {
     static func authorities(
         _ slot: inout Configuration.Slot, _ text: String, _ entry: ConfigurationEntry
     ) throws(ConfigurationError) {
-        var bytes = Array(text.utf8)
-        let isPEM = bytes.offset(of: "-----BEGIN ") != nil
+        let isPEM = Array(text.utf8).offset(of: "-----BEGIN ") != nil
         do throws(ConfigurationError) {
-            try add(try entry.certificates(&bytes, of: "it"), to: &slot, entry)
+            try add(try entry.certificates(Secret(text), of: "it"), to: &slot, entry)
         } catch {
             guard !isPEM else { throw error }
             throw entry.error("it contains no PEM certificate; write the certificate itself between \"\"\" and \"\"\"")
@@ -87,7 +86,7 @@ extension SlotRules {
         guard case .text(let certificatePath) = certificate.value, case .text(let keyPath) = key.value else { return }
         var certificateFile = try certificate.file(certificatePath)
         let certificates = try certificate.reading(certificateFile.path) { context in
-            try KeyFile.withCertificates(Secret(copying: &certificateFile.bytes), in: context)
+            try KeyFile.withCertificates(certificateFile.takeContent(), in: context)
         }
         var keyFile = try key.file(keyPath)
         guard !keyFile.isWorldReadable else {
@@ -96,7 +95,7 @@ extension SlotRules {
                 .permission)
         }
         let pair = try key.reading(keyFile.path) { context in
-            let keys = try KeyFile.withPrivateKey(Secret(copying: &keyFile.bytes), in: context).privateKeys
+            let keys = try KeyFile.withPrivateKey(keyFile.takeContent(), in: context).privateKeys
             return try certificates.identity(with: keys, in: context).map { identity in
                 (try KeyFile.text(of: identity.chain.map(\.der)), try identity.key.pem(in: context))
             }

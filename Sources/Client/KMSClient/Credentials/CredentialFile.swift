@@ -13,7 +13,7 @@ struct CredentialContent: Sendable {
     init(path: String, limit: Int = 1 << 20, failure: String = "cannot read") throws(CredentialError) {
         do throws(GivenFile.Failure) {
             var file = try GivenFile(path: path, limit: limit)
-            (secret, mode) = (Secret(copying: &file.bytes), file.mode)
+            (secret, mode) = (file.takeContent(), file.mode)
         } catch {
             throw CredentialError(
                 "\(failure) \(Redaction.path(path)): \(error.reason)", isPermission: error.isPermission)

@@ -140,11 +140,11 @@ package enum CredentialSource {
             if !isTable(word) { return word }
             if hasUserName(word), SecretText.problem(content) == nil { password = word }
         } catch {
-            guard error != .empty else { throw CredentialError("\(origin) \(error.reason)") }
+            guard error == .noWord else { throw CredentialError("\(origin) \(error.reason)") }
         }
         let document: ConfigurationDocument
         do {
-            document = try ConfigurationDocument(content.withBytes { Array($0) })
+            document = try ConfigurationDocument(text: content)
         } catch {
             if let password { return password }
             throw CredentialError(

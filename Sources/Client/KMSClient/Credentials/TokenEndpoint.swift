@@ -113,7 +113,7 @@ private struct TokenResponse: Decodable {
 
     var token: AccessToken? {
         guard let value = (access_token ?? accessToken)?.value, value.isToken else { return nil }
-        let end = expires_on?.value ?? expireTime.flatMap(Timestamp.init(utc:))?.seconds
+        let end = expires_on?.value ?? expireTime.flatMap(Timestamp.init(iso8601:))?.seconds
         let seconds = expires_in?.value ?? end.map { max(0, $0) - Timestamp.now.seconds } ?? 0
         // With a wrong clock the token may seem expired. It is then used until the KMS rejects it.
         return AccessToken(value: value, seconds: Int(clamping: max(0, seconds)), isIssued: true)

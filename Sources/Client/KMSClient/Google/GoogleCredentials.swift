@@ -101,7 +101,7 @@ struct GoogleCredentialFields: Decodable {
 
     init(_ content: Secret) throws(CredentialError) {
         do {
-            self = try PlainText.utf8(content).json(as: Self.self)
+            self = try content.json(as: Self.self)
         } catch {
             throw CredentialError("is not a Google credential file: \(WireJSON.describe(error))")
         }

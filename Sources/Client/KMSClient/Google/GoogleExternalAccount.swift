@@ -91,7 +91,7 @@ struct GoogleExternalAccount: TokenSource {
 
     private static func token(in content: Secret, field: String?) -> Secret? {
         guard let field else { return try? SecretText.word(content) }
-        return (try? PlainText.utf8(content).json(as: [String: Field].self))?[field]?.text
+        return (try? content.json(as: [String: Field].self))?[field]?.text
     }
 
     func reload() { if case .file(let file) = subject { file.reload() } }

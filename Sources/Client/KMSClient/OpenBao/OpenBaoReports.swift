@@ -11,7 +11,6 @@ extension OpenBaoTransit: ReportStore {
     private struct Entry: Codable {
         var report: String?
         var since: String?
-        var upgraded: String?
         var started: String?
         var taking: String?
         var failed: String?
@@ -60,11 +59,10 @@ extension OpenBaoTransit: ReportStore {
         for holder in existing.contains(new) ? existing : existing + [new] {
             let access = OpenBaoAccess(holder)
             guard !listed.contains(access.authMount) else { continue }
-            var entry = Entry(since: String(Timestamp.now.seconds))
+            let entry = Entry(since: String(Timestamp.now.seconds))
             if existing.contains(holder) {
                 try checkNames(of: holder, deadline: deadline)
                 for role in holder.roles { try writePolicy(role, access, deadline) }
-                entry.upgraded = "true"
             }
             try set(entry, at: access.reportPath, deadline)
         }
@@ -110,8 +108,7 @@ extension OpenBaoTransit: ReportStore {
         return try Crew.map(listed, threads: 8) { access throws(BackendError) in
             let entry = try self.entry(at: access.reportPath, deadline)
             return Reporter(
-                holder: access.holder, since: entry?.since.flatMap { UInt32($0) }.map(Int64.init),
-                isUpgraded: entry?.upgraded != nil)
+                holder: access.holder, since: entry?.since.flatMap { UInt32($0) }.map(Int64.init))
         }
     }
 

@@ -1,3 +1,5 @@
+internal import FoundationEssentials
+
 /// A KMS's address: `https://host[:port][/path]`.
 package struct EndpointURL: Sendable, Equatable, CustomStringConvertible {
     package struct Failure: Error {
@@ -75,32 +77,24 @@ package struct EndpointURL: Sendable, Equatable, CustomStringConvertible {
     private static func authority(
         _ text: Substring
     ) throws(Failure) -> (host: Substring, port: Int?, isLiteral: Bool) {
-        var host = text
-        var port: Substring?
-        let isLiteral = text.hasPrefix("[")
-        if isLiteral {
-            guard let end = text.firstIndex(of: "]") else {
-                throw Failure(reason: "an IPv6 address needs both brackets; write https://[address]:port")
-            }
-            host = text[text.index(after: text.startIndex)..<end]
-            let tail = text[text.index(after: end)...]
-            guard tail.isEmpty || tail.hasPrefix(":") else {
-                throw Failure(reason: "after ] only :port and /path may follow")
-            }
-            port = tail.isEmpty ? nil : tail.dropFirst()
-        } else if let colon = text.firstIndex(of: ":") {
-            host = text[..<colon]
-            port = text[text.index(after: colon)...]
+        guard let url = URLComponents(string: "https://\(text)", encodingInvalidCharacters: false),
+            let host = url.encodedHost, !text.hasSuffix(":")
+        else {
+            throw Failure(reason: "the host or port is invalid; write https://host[:port] or https://[address]:port")
         }
-        guard !host.isEmpty else { throw Failure(reason: "the host is missing; write https://host[:port]") }
-        guard host.utf8.allSatisfy({ isLiteral ? isAddress($0) : isName($0) }) else {
-            throw Failure(reason: "the host name contains invalid characters")
-        }
-        guard let port else { return (host, nil, isLiteral) }
-        guard let number = Int(port), (1...65_535).contains(number), port.utf8.allSatisfy(isDigit) else {
+        let isLiteral = host.hasPrefix("[")
+        let name = isLiteral ? host.dropFirst().dropLast() : host[...]
+        guard !name.isEmpty else { throw Failure(reason: "the host is missing; write https://host[:port]") }
+        // The library also takes escapes, an IPv6 zone and much punctuation.
+        guard
+            name.allSatisfy({
+                isLiteral ? $0.isHexDigit || ":.".contains($0) : $0.isLetter || $0.isNumber || "-._".contains($0)
+            })
+        else { throw Failure(reason: "the host name contains invalid characters") }
+        guard url.rangeOfPort == nil || (1...65_535).contains(url.port ?? 0) else {
             throw Failure(reason: "the port must be a number from 1 to 65535")
         }
-        return (host, number, isLiteral)
+        return (name, url.port, isLiteral)
     }
 
     private static func isLoopback(_ host: Substring) -> Bool {
@@ -108,20 +102,5 @@ package struct EndpointURL: Sendable, Equatable, CustomStringConvertible {
         let parts = host.split(separator: ".", omittingEmptySubsequences: false)
         // Other spellings, such as 08 or -0, make it a host name that DNS resolves.
         return parts.count == 4 && parts[0] == "127" && parts.allSatisfy { UInt8($0)?.description == String($0) }
-    }
-
-    private static func isDigit(_ byte: UInt8) -> Bool { byte >= UInt8(ascii: "0") && byte <= UInt8(ascii: "9") }
-
-    private static func isName(_ byte: UInt8) -> Bool {
-        let letter = byte | 0x20
-        return isDigit(byte) || (letter >= UInt8(ascii: "a") && letter <= UInt8(ascii: "z"))
-            || byte == UInt8(ascii: "-") || byte == UInt8(ascii: ".") || byte == UInt8(ascii: "_")
-    }
-
-    /// Of an IPv6 address; `%` begins a zone, which a server elsewhere cannot know.
-    private static func isAddress(_ byte: UInt8) -> Bool {
-        let letter = byte | 0x20
-        return isDigit(byte) || (letter >= UInt8(ascii: "a") && letter <= UInt8(ascii: "f"))
-            || byte == UInt8(ascii: ":") || byte == UInt8(ascii: ".")
     }
 }

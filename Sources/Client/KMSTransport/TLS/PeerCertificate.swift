@@ -84,7 +84,7 @@ extension PeerCertificate {
         return fields
     }
 
-    private static func days(until time: UnsafePointer<ASN1_TIME>?) -> Int {
+    private static func days(until time: ASN1StringPointer?) -> Int {
         var days: Int32 = 0
         var seconds: Int32 = 0
         guard ASN1_TIME_diff(&days, &seconds, nil, time) == 1 else { return 0 }

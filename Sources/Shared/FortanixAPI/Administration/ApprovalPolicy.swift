@@ -92,15 +92,14 @@ package indirect enum ApprovalPolicy: Codable, Sendable, Equatable {
 /// `approval_policy` of a request: a policy, or its removal.
 package enum ApprovalPolicyChange: Codable, Sendable {
     case set(ApprovalPolicy)
-    /// DSM's form is an empty object. kmsd also has the word `remove`, and its first releases have only that.
-    case remove(asWord: Bool)
+    /// DSM's form is an empty object. kmsd also has the word `remove`.
+    case remove
 
     package init(from decoder: any Decoder) throws {
         let value = try decoder.singleValueContainer()
-        if (try? value.decode(String.self))?.lowercased() == "remove" {
-            self = .remove(asWord: true)
-        } else if (try? value.decode([String: IgnoredValue].self))?.isEmpty == true {
-            self = .remove(asWord: false)
+        let isWord = (try? value.decode(String.self))?.lowercased() == "remove"
+        if isWord || (try? value.decode([String: IgnoredValue].self))?.isEmpty == true {
+            self = .remove
         } else {
             self = .set(try ApprovalPolicy(from: decoder))
         }
@@ -109,8 +108,7 @@ package enum ApprovalPolicyChange: Codable, Sendable {
     package func encode(to encoder: any Encoder) throws {
         switch self {
         case .set(let policy): try policy.encode(to: encoder)
-        case .remove(asWord: true): try "remove".encode(to: encoder)
-        case .remove(asWord: false): try [String: String]().encode(to: encoder)
+        case .remove: try [String: String]().encode(to: encoder)
         }
     }
 }

@@ -61,8 +61,8 @@ package struct VersionResponse: Codable, Sendable {
     /// kmsd's name. DSM has no such field.
     package var product: String?
 
-    /// Whether the server has kmsd's extensions of the API. The first releases of kmsd send no `product`.
-    package var isKmsd: Bool { product == "kmsd" || (version == "0.1.0" && apiVersion == "v1") }
+    /// Whether the server has kmsd's extensions of the API.
+    package var isKmsd: Bool { product == "kmsd" }
 
     package enum CodingKeys: String, CodingKey {
         case version

@@ -19,7 +19,6 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     case keyMissing = "key-missing"
     case keyDisabled = "key-disabled"
     case nginxStopped = "nginx-stopped"
-    case partlyAdopted = "partly-adopted"
     case reverted
     case fileMissing = "file-missing"
     case fileUnusable = "file-unusable"
@@ -137,7 +136,7 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
         case .statusFailed: Row(.serving, .failure, harm: .possible, name: "check-failed")
         case .vanished: Row(.serving, .failure, harm: .possible, name: "unused")
         case .notStarted: Row(.serving, .failure, name: "nginx-stopped")
-        case .partlyAdopted, .reloadPending, .settingsNotLoaded, .providerFileMissing, .nginxDisabled:
+        case .reloadPending, .settingsNotLoaded, .providerFileMissing, .nginxDisabled:
             Row(.restart, .warning)
         case .removalPending: Row(.restart, .warning, name: "unused")
         case .reverted, .fileMissing, .fileUnusable, .keyMismatch, .startFails, .unitDisabled, .kmsdStartFails,

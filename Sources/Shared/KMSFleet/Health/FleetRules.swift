@@ -118,7 +118,7 @@ package enum FleetRules {
         }
         if var doubt = server.doubts?.first(where: { $0.question == question }) {
             doubt.subjects = [server.title]
-            doubt.remedy = "Run `kmsctl status` on the server."
+            doubt.remedy = Trouble.serverRemedy
             return doubt
         }
         guard let success = success(of: server, at: question) else {

@@ -19,7 +19,7 @@ package struct Trouble: Codable, Sendable {
         self.summary = summary
     }
 
-    private static let serverRemedy: String = "Run `kmsctl status` on the server."
+    static let serverRemedy: String = "Run `kmsctl status` on the server."
     private static let renewerRemedy: String = "Run `kmsctl status` on the renewer."
     private static let expiryRemedy: String =
         "Run `kmsctl site renew NAME` where the site is renewed, or store a certificate with `kmsctl cert import`."

@@ -7,7 +7,7 @@ enum ForeignForm: CaseIterable {
     /// By the first bytes of a file.
     init?(_ file: Secret) {
         let found = file.withBytes { bytes in
-            let text = bytes.drop(while: PEMText.isSpace)
+            let text = bytes.drop(while: PEM.isSpace)
             return ForeignForm.allCases.first { $0.beginnings.contains { text.starts(with: $0) } }
         }
         guard let found else { return nil }

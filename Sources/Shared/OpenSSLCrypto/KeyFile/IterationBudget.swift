@@ -16,7 +16,7 @@ final class IterationBudget {
     }
 
     /// Returns whether the derivation may run. A missing count means 1.
-    func spend(_ iterations: UnsafePointer<ASN1_INTEGER>?) -> Bool {
+    func spend(_ iterations: ASN1StringPointer?) -> Bool {
         var count: Int64 = 1
         if let iterations, ASN1_INTEGER_get_int64(&count, iterations) != 1 { count = .max }
         guard count <= remaining else {

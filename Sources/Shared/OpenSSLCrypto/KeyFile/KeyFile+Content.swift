@@ -5,10 +5,13 @@ extension KeyFile {
     /// Takes in what is in a DER object; false when it has nothing to do with keys.
     ///
     /// - Parameter label: of the PEM block that it comes from.
-    mutating func add(_ der: Secret, label: String = "", in context: LibraryContext) -> Bool {
+    mutating func add(_ padded: Secret, label: String = "", in context: LibraryContext) -> Bool {
+        let der = context.asDefault { ParsedDER.withoutPadding(padded) }
         if let certificate = KeyFile.certificate(der, label: label, in: context) {
             certificates.append(certificate)
-            if certificate.count < der.count { trustSettings[certificate] = der.withBytes { Array($0) } }
+            if label == PEM_STRING_X509_TRUSTED, certificate.count < der.count {
+                trustSettings[certificate] = der.withBytes { Array($0) }
+            }
         } else if KeyFile.isEncryptedKey(der, in: context) {
             locked.append(.key(der))
         } else if PKCS12File.isOne(der, in: context) {

@@ -16,8 +16,6 @@ package struct KeyFile: Sendable {
     package internal(set) var requests: [String] = []
     /// Labels of what else there is, for example `EC PARAMETERS`.
     package internal(set) var others: [String] = []
-    /// Whether the PEM blocks are part of another document, such as a configuration file.
-    package internal(set) var hasOtherText: Bool = false
     /// The whole file is base64 of another file, so openssl(1) cannot read it.
     var isBase64 = false
     package internal(set) var isPKCS12 = false
@@ -30,14 +28,16 @@ package struct KeyFile: Sendable {
     /// - Throws: `KeyFileError` when the file is damaged or in a form that cannot be read. What needs a passphrase waits
     ///   for `unlock`.
     package init(_ bytes: Secret, in context: LibraryContext) throws(KeyFileError) {
-        let text = PlainText.utf8(bytes)
-        guard text.withBytes({ $0.contains { !PEMText.isSpace($0) } }) else { throw .empty }
-        if let form = ForeignForm(text) { throw form.error }
-        let (blocks, hasOtherText) = try PEMText.blocks(in: text)
-        self.hasOtherText = hasOtherText
+        guard bytes.withBytes({ !$0.allSatisfy(PEM.isSpace) }) else { throw .empty }
+        if let form = ForeignForm(bytes) { throw form.error }
+        let blocks = try PEM.blocks(in: bytes)
         for (index, block) in blocks.enumerated() { try add(block, number: index + 1, in: context) }
-        guard blocks.isEmpty, !add(text, in: context) else { return }
-        guard let decoded = PEMText.block(ofBase64: text)?.content(in: context)?.bytes else { throw .unknown }
+        guard blocks.isEmpty, !add(bytes, in: context) else { return }
+        guard let decoded = bytes.withBytes({ PEM.decode($0[...]).content }) else {
+            // A pipe, or a file without a byte order mark.
+            let isUTF16 = bytes.withBytes { Array($0).offset(of: "B\0E\0G\0I\0N\0") != nil }
+            throw isUTF16 ? .utf16 : .unknown
+        }
         do throws(KeyFileError) {
             // Each round is a quarter shorter, so the recursion ends.
             self = try KeyFile(decoded, in: context)
@@ -55,24 +55,26 @@ package struct KeyFile: Sendable {
             && !isLocked
     }
 
-    private mutating func add(
-        _ block: PEMText.Block, number: Int, in context: LibraryContext
-    ) throws(KeyFileError) {
-        guard let content = block.content(in: context) else {
+    private mutating func add(_ block: PEM.Block, number: Int, in context: LibraryContext) throws(KeyFileError) {
+        let form = ForeignForm(label: block.label)
+        if let form, form != .openSSH { throw form.error }
+        guard let content = block.content else {
             throw .damaged("PEM block \(number) is not base64 between BEGIN and END, or is cut off")
         }
-        if let form = ForeignForm(label: block.label) {
-            guard form == .openSSH, let key = OpenSSHKey.read(content.bytes, in: context) else { throw form.error }
+        if let form {
+            guard let key = OpenSSHKey.read(content, in: context) else { throw form.error }
             privateKeys.append(key)
-        } else if block.label == "PKCS#11 PROVIDER URI" {
+        } else if block.label == KeyReference.label {
             // Trying each decoder on a key reference takes two milliseconds.
             others.append(block.label)
-        } else if content.isEncrypted {
-            locked.append(.traditionalKey(block.text))
-        } else if !add(content.bytes, label: block.label, in: context) {
-            guard !block.isOfKnownKind else {
-                throw .damaged("PEM block \(number) cannot be read as \(block.label)")
-            }
+        } else if let cipher = block.cipher {
+            locked.append(.traditionalKey(content, cipher: cipher))
+        } else if !add(content, label: block.label, in: context) {
+            // Other blocks, such as parameters, are passed over.
+            guard
+                !["CERTIFICATE", "PRIVATE KEY", "PUBLIC KEY", "REQUEST", "PKCS12"].contains(
+                    where: block.label.hasSuffix)
+            else { throw .damaged("PEM block \(number) cannot be read as \(block.label)") }
             others.append(block.label)
         }
     }

@@ -34,6 +34,10 @@ package struct KeyFileError: Error, Sendable, Equatable, CustomStringConvertible
         KeyFileError("contains no certificate or key in a known format (PEM or DER, PKCS #7, PKCS #12)")
     }
 
+    static var utf16: KeyFileError {
+        KeyFileError("is UTF-16", advice: "Convert it: iconv -f UTF-16 -t UTF-8 FILE >NEW; then use NEW.")
+    }
+
     static func damaged(_ how: String) -> KeyFileError { KeyFileError("is damaged: \(how)") }
 
     static var locked: KeyFileError {

@@ -5,8 +5,8 @@ package import KMSSupport
 enum LockedContent: Sendable {
     /// PKCS #8's EncryptedPrivateKeyInfo in DER.
     case key(Secret)
-    /// PEM with the header `Proc-Type: 4,ENCRYPTED`.
-    case traditionalKey(Secret)
+    /// The content of a PEM block, and the value of its header `DEK-Info`.
+    case traditionalKey(Secret, cipher: String)
     case pkcs12(Secret)
 
     /// Passphrases that may be right. What checks them takes time on purpose, so of a PKCS #12 file it is only the one, and
@@ -33,11 +33,24 @@ enum LockedContent: Sendable {
         switch self {
         case .pkcs12(let der): return PKCS12File.open(der, passphrase, budget, in: context)
         case .key(let der): return LockedContent.file(decrypted(der, passphrase, budget, in: context), in: context)
-        case .traditionalKey(let text):
+        case .traditionalKey(let content, let cipher):
             guard let passphrase else { return nil }
-            let block = PEMText.Block(label: "", text: text)
-            return LockedContent.file(block.decrypted(passphrase, in: context), in: context)
+            return LockedContent.file(context.asDefault { decrypted(content, cipher, passphrase) }, in: context)
         }
+    }
+
+    /// Decrypts as RFC 1421 says.
+    private func decrypted(_ content: Secret, _ cipher: String, _ passphrase: Secret) -> Secret? {
+        var header = Array("Proc-Type: 4,ENCRYPTED\nDEK-Info: \(cipher)\n".utf8CString)
+        var (info, count) = (EVP_CIPHER_INFO(), content.count)
+        var bytes = content.withBytes { Array($0) }
+        defer { bytes.withUnsafeMutableBytes { Secret.wipe($0) } }
+        // Without the callback, OpenSSL would ask on the terminal.
+        let isDone = withUnsafePointer(to: passphrase) { holder in
+            PEM_get_EVP_CIPHER_INFO(&header, &info) == 1
+                && PEM_do_header(&info, &bytes, &count, copyPassphrase, UnsafeMutableRawPointer(mutating: holder)) == 1
+        }
+        return isDone ? Secret(bytes.prefix(count)) : nil
     }
 
     private static func file(_ key: Secret?, in context: LibraryContext) -> KeyFile? {
@@ -59,6 +72,17 @@ enum LockedContent: Sendable {
             }
         }
     }
+}
+
+/// A pem_password_cb: copies the passphrase that `context` points to, or refuses.
+private func copyPassphrase(
+    _ buffer: UnsafeMutablePointer<CChar>?, _ size: Int32, _ isForWriting: Int32, _ context: UnsafeMutableRawPointer?
+) -> Int32 {
+    guard let buffer, let passphrase = context?.assumingMemoryBound(to: Secret.self).pointee,
+        passphrase.count <= Int(size)
+    else { return -1 }
+    passphrase.withBytes { UnsafeMutableRawBufferPointer(start: buffer, count: Int(size)).copyMemory(from: $0) }
+    return Int32(passphrase.count)
 }
 
 /// A passphrase as OpenSSL's PKCS functions take it: characters and their number, or nothing.

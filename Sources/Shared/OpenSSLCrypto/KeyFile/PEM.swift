@@ -1,7 +1,7 @@
 internal import COpenSSL
 package import KMSSupport
 
-/// Writes PEM (RFC 7468). `KeyFile` reads it.
+/// PEM (RFC 7468).
 package enum PEM {
     /// One block: `-----BEGIN label-----`, base64 in lines of 64, `-----END label-----`.
     package static func text(_ label: String, _ content: UnsafeRawBufferPointer) throws(CryptoError) -> Secret {

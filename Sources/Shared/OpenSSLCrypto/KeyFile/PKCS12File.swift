@@ -20,7 +20,7 @@ enum PKCS12File {
         with(der, in: context) { file in
             guard PKCS12_mac_present(file) == 1 else { return passphrases }
             var algorithm: UnsafePointer<X509_ALGOR>?
-            var iterations: UnsafePointer<ASN1_INTEGER>?
+            var iterations: ASN1StringPointer?
             PKCS12_get0_mac(nil, &algorithm, nil, &iterations, file)
             guard budget.spend(iterations), budget.spend(on: algorithm) else { return nil }
             let right = passphrases.first { passphrase in

@@ -35,7 +35,8 @@ package enum ECPublicHalf {
     private static func free(_ parts: OpaquePointer) {
         while let last = OPENSSL_sk_pop(parts)?.assumingMemoryBound(to: ASN1_TYPE.self) {
             if last.pointee.type == V_ASN1_OCTET_STRING, let string = last.pointee.value.octet_string {
-                OPENSSL_cleanse(string.pointee.data, Int(string.pointee.length))
+                let bytes = ASN1String.bytes(string)
+                OPENSSL_cleanse(UnsafeMutableRawPointer(mutating: bytes.baseAddress), bytes.count)
             }
             ASN1_TYPE_free(last)
         }

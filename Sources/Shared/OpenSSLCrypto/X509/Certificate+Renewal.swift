@@ -12,7 +12,7 @@ extension Certificate {
         serialNumber: [UInt8], validity: ClosedRange<Int64>, by key: PrivateKey, in context: LibraryContext
     ) throws(CryptoError) -> Certificate {
         let number: BigNumber = try BigNumber(serialNumber)
-        let serial: UnsafeMutablePointer<ASN1_INTEGER>? = BN_to_ASN1_INTEGER(number.pointer, nil)
+        let serial: ASN1MutableStringPointer? = BN_to_ASN1_INTEGER(number.pointer, nil)
         defer { ASN1_INTEGER_free(serial) }
         let renewed: [UInt8] = try Certificate.withParsed(der, in: context) { (certificate) throws(CryptoError) in
             try context.asDefault { () throws(CryptoError) in
@@ -40,14 +40,11 @@ extension Certificate {
     ///
     /// - Returns: nil if the file has no such certificate in PEM form.
     package func replacingPredecessor(in text: [UInt8], in context: LibraryContext) -> [UInt8]? {
-        var rest: ArraySlice<UInt8> = text[...]
-        while let begin = rest.firstRange(of: "-----BEGIN CERTIFICATE-----".utf8)?.lowerBound,
-            let end = rest[begin...].firstRange(of: "-----END CERTIFICATE-----".utf8)?.upperBound
-        {
-            rest = text[end...]
-            let block: [Certificate] = Certificate.all(in: Array(text[begin..<end]), in: context)
-            guard let old = block.first, renews(old, in: context), let new = try? pem() else { continue }
-            return Array(text[..<begin]) + new.dropLast() + rest
+        for block in (try? PEM.blocks(in: Secret(text))) ?? [] where block.label == "CERTIFICATE" {
+            guard let old = try? block.content?.withBytes({ try Certificate(der: Array($0), in: context) }),
+                renews(old, in: context), let new = try? pem()
+            else { continue }
+            return Array(text[..<block.range.lowerBound]) + new.dropLast() + text[block.range.upperBound...]
         }
         return nil
     }

@@ -76,7 +76,7 @@ package struct Certificate: Sendable {
         return try body(certificate)
     }
 
-    private static func date(_ time: UnsafePointer<ASN1_TIME>?) -> CalendarDate? {
+    private static func date(_ time: ASN1StringPointer?) -> CalendarDate? {
         var parts = tm()
         guard let time, ASN1_TIME_to_tm(time, &parts) == 1 else { return nil }
         return CalendarDate(year: Int(parts.tm_year) + 1900, month: Int(parts.tm_mon) + 1, day: Int(parts.tm_mday))

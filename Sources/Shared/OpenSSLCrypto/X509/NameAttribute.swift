@@ -33,7 +33,7 @@ package struct NameAttribute: Sendable, Hashable {
         }
     }
 
-    private static func text(_ string: UnsafePointer<ASN1_STRING>?) -> String? {
+    private static func text(_ string: ASN1StringPointer?) -> String? {
         switch ASN1_STRING_type(string) {
         case V_ASN1_UTF8STRING, V_ASN1_PRINTABLESTRING, V_ASN1_IA5STRING:
             String(validating: ASN1String.bytes(string), as: UTF8.self)

@@ -23,7 +23,7 @@ package struct OCSPResponse {
     package func isAbout(_ certificate: Certificate) -> Bool { serialNumbers.contains(certificate.serialNumber) }
 
     private static func serialNumber(of status: OpaquePointer?) -> [UInt8]? {
-        var number: UnsafeMutablePointer<ASN1_INTEGER>?
+        var number: ASN1MutableStringPointer?
         guard let status, OCSP_id_get0_info(nil, nil, nil, &number, OCSP_SINGLERESP_get0_id(status)) == 1 else {
             return nil
         }

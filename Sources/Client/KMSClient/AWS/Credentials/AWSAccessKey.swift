@@ -46,7 +46,7 @@ final class AWSAccessKey: Sendable {
     var isTemporary: Bool { token != nil }
 
     /// The seconds since 1970 of a time in UTC, such as `2026-01-02T03:04:05Z` or `2026-01-02T03:04:05.6+00:00`.
-    static func expiry(_ text: String) -> Int64? { Timestamp(utc: text)?.seconds }
+    static func expiry(_ text: String) -> Int64? { Timestamp(iso8601: text)?.seconds }
 
     static func isID(_ text: String) -> Bool {
         (1...128).contains(text.utf8.count)

@@ -55,10 +55,10 @@ struct AWSSharedFile {
         defer { file.bytes.withUnsafeMutableBytes { Secret.wipe($0) } }
         isWorldReadable = file.isWorldReadable
         var text: [UInt8]
-        do throws(GivenText.Failure) {
-            text = try GivenText.utf8(file.bytes)
+        do throws(GivenFile.Failure) {
+            text = try file.text().withBytes { Array($0) }
         } catch {
-            throw ConfigurationError("\(path):\(error.line): \(error.reason); \(error.remedy)")
+            throw ConfigurationError("\(path) \(error.reason)")
         }
         defer { text.withUnsafeMutableBytes { Secret.wipe($0) } }
         sections = try AWSSharedFile.parse(text, path)

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 internal import KMSModel
-internal import KMSSupport
 
 /// Base64 with the URL alphabet and without padding (RFC 7515 section 2). It leaves no copy of a secret behind.
 package enum Base64URL {
-    static func encode(_ bytes: UnsafeRawBufferPointer) -> [UInt8] {
+    package static func encode(_ bytes: UnsafeRawBufferPointer) -> [UInt8] {
         var text = [UInt8](repeating: 0, count: Base64.length(bytes.count))
         Base64.write(bytes, to: &text)
         while text.last == UInt8(ascii: "=") { text.removeLast() }
@@ -18,6 +17,8 @@ package enum Base64URL {
     package static func text(_ bytes: [UInt8]) -> String {
         String(decoding: bytes.withUnsafeBytes(encode), as: UTF8.self)
     }
+
+    package static func decode(_ text: some StringProtocol) -> [UInt8]? { decode(text.utf8) }
 
     /// Also accepts standard Base64.
     package static func decode(_ text: some Collection<UInt8>) -> [UInt8]? {
