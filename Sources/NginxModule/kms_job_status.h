@@ -4,14 +4,12 @@
 
 /*
  * The NGINX module and the provider talk through the status of a job's wait context. They can have different versions,
- * so these numbers never change. A provider that knows none of them simply pauses during the signature.
+ * so these numbers never change.
  */
 enum {
-    /* A module that cannot cancel starts a job with this status. The provider pauses before the signature. */
-    KMS_JOB_BATCHING = 0x6B6D7301,
     /* The provider has paused before the signature, without a notifier. */
-    KMS_JOB_READY,
-    /* Like KMS_JOB_BATCHING. A provider that responds with KMS_JOB_READY announces that it can cancel. */
+    KMS_JOB_READY = 0x6B6D7302,
+    /* The module starts a job with this status. The provider then pauses before the signature. */
     KMS_JOB_CANCELLABLE,
     /* The module resumes a job with this status to make its signature fail immediately. */
     KMS_JOB_CANCELLED,
@@ -20,7 +18,7 @@ enum {
     KMS_JOB_MAX_NICENESS = 0xFFFF,
 };
 
-/* The provider parameter of this name is an octet pointer to a `struct kms_batching`. Older providers lack it. */
+/* The provider parameter of this name is an octet pointer to a `struct kms_batching`. */
 #define KMS_BATCHING "kms-batching-1"
 
 struct kms_batching {
@@ -28,7 +26,7 @@ struct kms_batching {
     void (*hold)(int holds);
 };
 
-/* The provider parameter of this name is an octet pointer to a `struct kms_worker`. Older providers lack it. */
+/* The provider parameter of this name is an octet pointer to a `struct kms_worker`. */
 #define KMS_WORKER "kms-worker-1"
 
 struct kms_worker {

@@ -4,7 +4,7 @@
 
 /*
  * The provider's interface for a single-threaded server that reads its configuration. The provider parameter of this
- * name is an octet pointer to a `struct kms_key_observation`. Older providers lack it. A change of these structures
+ * name is an octet pointer to a `struct kms_key_observation`. A change of these structures
  * needs a new name.
  */
 #define KMS_KEY_OBSERVATION "kms-key-observation-1"

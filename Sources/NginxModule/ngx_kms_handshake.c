@@ -66,19 +66,11 @@ static int is_signing(const SSL *ssl) {
 
 /*
  * Only the handshake's own signature returns to the event loop. If a script signs in a callback, the worker waits:
- * other connections must not enter the script's interpreter meanwhile.
+ * other connections must not enter the script's interpreter meanwhile. It also waits for another provider's signature,
+ * which it could not cancel.
  */
 static int can_pause(const ngx_kms_handshake_t *handshake) {
-    static int has_warned;
-    if (!is_signing(handshake->ssl)) return 0;
-    if (!handshake->job.can_cancel && !has_warned) {
-        has_warned = 1;
-        ngx_log_error(
-            NGX_LOG_ERR, ngx_cycle->log, 0,
-            "kms_pause: the OpenSSL provider cannot cancel signatures, so HTTP/3 and upstream keys block the worker;"
-            " upgrade kms_openssl.so, and restart NGINX");
-    }
-    return handshake->job.can_cancel || handshake->can_defer_close;
+    return handshake->job.is_ours && is_signing(handshake->ssl);
 }
 
 /* NGINX's callbacks find the real SSL object during the step. */
@@ -117,7 +109,7 @@ static void cancel(ngx_kms_handshake_t *handshake) {
     static ngx_log_t no_log;
     ngx_connection_t *c = handshake->connection;
     stop_waiting(handshake);
-    if (handshake->job.can_cancel && ASYNC_get_current_job() == NULL) {
+    if (ASYNC_get_current_job() == NULL) {
         ngx_log_t *log = c->log;
         c->log = &no_log;
         handshake->job.is_cancelled = 1;

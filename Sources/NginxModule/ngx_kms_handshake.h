@@ -30,8 +30,6 @@ struct ngx_kms_handshake_s {
     ngx_event_t resume;
     ngx_kms_job_t job;
     ngx_kms_waiter_t waiter;
-    /* Only this module closes the connection in a pause, so the provider need not be able to cancel. */
-    unsigned can_defer_close : 1;
     unsigned is_watched : 1;
     unsigned has_bad_input : 1;
 };

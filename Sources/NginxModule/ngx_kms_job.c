@@ -121,7 +121,7 @@ ngx_int_t ngx_kms_job_run(ngx_kms_job_t *job, ngx_kms_step_pt step, ngx_connecti
     if (status == ASYNC_PAUSE) {
         unsigned was_ready = job->is_ready;
         job->is_ready = ASYNC_WAIT_CTX_get_status(job->wait) == KMS_JOB_READY;
-        job->can_cancel = was_ready || job->is_ready;
+        job->is_ours = was_ready || job->is_ready;
         return NGX_BUSY;
     }
     ngx_kms_job_release(job);

@@ -19,8 +19,8 @@ typedef struct {
     ngx_uint_t niceness;
     /* The job has paused before a signature. */
     unsigned is_ready : 1;
-    /* The provider has announced that it can cancel this signature. */
-    unsigned can_cancel : 1;
+    /* Our provider has paused the job. */
+    unsigned is_ours : 1;
     /* The signature fails as soon as the job resumes. */
     unsigned is_cancelled : 1;
 } ngx_kms_job_t;

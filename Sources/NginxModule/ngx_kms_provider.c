@@ -10,7 +10,7 @@
 
 #define INSTALLED_PROVIDER "/usr/lib/kms-pkcs11/kms_openssl.so"
 
-/* Both are set while NGINX reads a configuration, if the provider has the interface. */
+/* Both are set while NGINX reads a configuration with the provider. */
 static const struct kms_key_observation *observation;
 static ngx_array_t *keys;
 
@@ -112,9 +112,14 @@ ngx_int_t ngx_kms_provider_load(ngx_cycle_t *cycle) {
     const struct kms_nginx_engine *engine = find_interface(provider, KMS_NGINX_ENGINE);
     if (engine != NULL) engine->offer();
     ERR_pop_to_mark();
+    if (provider != NULL && (offered == NULL || ngx_kms_batching == NULL || worker == NULL || engine == NULL)) {
+        ngx_log_error(
+            NGX_LOG_EMERG, cycle->log, 0,
+            "kms_pause: the OpenSSL provider is older than version 0.5.0; upgrade or rebuild kms_openssl.so");
+        return NGX_ERROR;
+    }
 
-    int may_have_keys = offered != NULL ? offered->is_in_use() : provider != NULL;
-    if (may_have_keys || has_pkcs11_provider) disable_key_inheritance(cycle->old_cycle);
+    if ((offered != NULL && offered->is_in_use()) || has_pkcs11_provider) disable_key_inheritance(cycle->old_cycle);
     return offered != NULL ? start_observing(cycle, offered) : NGX_OK;
 }
 

@@ -15,11 +15,6 @@ static void finish(ngx_connection_t *c) { c->ssl->handler(c); }
 static void abort_if_ended(ngx_kms_handshake_t *handshake) {
     ngx_connection_t *c = handshake->connection;
     if (!c->read->pending_eof && !c->read->timedout && !c->write->timedout && !c->close) return;
-    if (!handshake->job.can_cancel) {
-        /* A worker that is shutting down exits when it has no timer left. */
-        if (!c->read->timer_set) ngx_add_timer(c->read, 60000);
-        return;
-    }
     if (c->read->pending_eof) ngx_connection_error(c, 0, "peer closed connection in SSL handshake");
     ngx_kms_handshake_abort(handshake);
 }
@@ -69,7 +64,6 @@ void ngx_kms_tcp_adopt(ngx_connection_t *c) {
     static const ngx_kms_transport_t tcp = {.step = ngx_ssl_handshake, .resume = on_resume, .close = finish};
     ngx_kms_handshake_t *handshake = ngx_kms_handshake_create(c, &tcp);
     if (handshake == NULL) return;
-    handshake->can_defer_close = SSL_is_server(handshake->ssl) != 0;
     BIO_set_callback_ex(SSL_get_rbio(handshake->ssl), refuse_reads);
     ngx_post_event(&handshake->resume, &ngx_posted_events);
 }

@@ -25,6 +25,10 @@
 #include <openssl/x509.h>
 #include <openssl/x509v3.h>
 
+/* Swift imports these as other types since OpenSSL 4 has made ASN1_STRING opaque. Times and integers are such strings. */
+typedef const ASN1_STRING *ASN1StringPointer;
+typedef ASN1_STRING *ASN1MutableStringPointer;
+
 /* OpenSSL puts these names together from two strings, which Swift does not import. */
 #define COPENSSL_RSA_FACTOR1 "rsa-factor1"
 #define COPENSSL_RSA_FACTOR2 "rsa-factor2"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import Glibc
+import KMSSupport
 
 /// Lets one kmsctl at a time work in a directory. The kernel releases the lock of a process that is killed.
 package enum DirectoryLock {
@@ -10,26 +10,18 @@ package enum DirectoryLock {
         _ directory: String, file: String = ".kmsctl.lock", isInherited: Bool, isShared: Bool = false,
         _ body: () throws -> Result
     ) throws -> Result {
-        let mode = isShared ? LOCK_SH : LOCK_EX
-        // Other users cannot open this file, so they cannot block a renewal.
         let path = "\(directory)/\(file)"
-        let descriptor = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | (isInherited ? 0 : O_CLOEXEC), 0o600)
-        guard descriptor >= 0 else { throw PrivateFile.failure(path) }
-        defer { close(descriptor) }
-        if flock(descriptor, mode | LOCK_NB) != 0 {
+        guard let lock = FileLock(file: path, isInherited: isInherited) else { throw PrivateFile.failure(path) }
+        if lock.take(isShared: isShared) != .taken {
             Output.note(
                 "waiting for another run of kmsctl, such as a timer's sync or renewal, to release \(path); that usually takes less than a minute"
             )
-            guard flock(descriptor, mode) == 0 else { throw PrivateFile.failure(path) }
+            guard lock.take(waiting: true, isShared: isShared) == .taken else { throw PrivateFile.failure(path) }
         }
-        defer { flock(descriptor, LOCK_UN) }
-        return try body()
+        return try lock.holding(body)
     }
 
     package static func isHeld(_ directory: String, file: String) -> Bool {
-        let descriptor = open("\(directory)/\(file)", O_RDWR | O_NOFOLLOW | O_CLOEXEC)
-        guard descriptor >= 0 else { return false }
-        defer { close(descriptor) }
-        return flock(descriptor, LOCK_SH | LOCK_NB) != 0
+        FileLock(file: "\(directory)/\(file)", creates: false)?.take(isShared: true) == .heldByOther
     }
 }

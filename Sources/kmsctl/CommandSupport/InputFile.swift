@@ -15,11 +15,11 @@ package enum InputFile {
 
     /// A file of text, such as JSON, in plain UTF-8.
     package static func text(_ path: String, what: String) throws -> [UInt8] {
-        let bytes = try read(path, what: what).bytes
+        let file = try read(path, what: what)
         do {
-            return try GivenText.utf8(bytes)
+            return try file.text().withBytes { Array($0) }
         } catch {
-            throw CommandFailure(.input, "\(path):\(error.line): \(error.reason); \(error.remedy)")
+            throw CommandFailure(.input, "\(path) \(error.reason)")
         }
     }
 }

@@ -29,9 +29,9 @@ package enum KeyFileInput {
         _ path: String, what: String, limit: Int = 1 << 20, remedy: String,
         _ body: (Secret, LibraryContext) throws -> Result
     ) throws -> Result {
-        var bytes = try InputFile.read(path, what: what, limit: limit).bytes
+        var file = try InputFile.read(path, what: what, limit: limit)
         do {
-            return try body(Secret(copying: &bytes), try ToolContext.get())
+            return try body(file.takeContent(), try ToolContext.get())
         } catch let error as KeyFileError {
             throw failure(error, path, remedy: remedy)
         } catch let error as CryptoError {
@@ -70,19 +70,23 @@ package enum KeyFileInput {
     }
 
     /// Says what stays behind when a chain is imported. The chain's root is never stored, and never missed.
-    package static func noteOthers(than chain: [[UInt8]], in file: KeyFile, _ path: String) {
+    ///
+    /// - Returns: whether anything stays behind.
+    @discardableResult
+    package static func noteOthers(than chain: [[UInt8]], in file: KeyFile, _ path: String) -> Bool {
         func parsed(_ der: [UInt8]) -> Certificate? { try? Certificate(der: der, in: ToolContext.get()) }
         func isRoot(_ der: [UInt8]) -> Bool {
             guard let root = parsed(der), chain.last.flatMap(parsed)?.namesIssuer(root) == true else { return false }
             return (try? root.isSelfSigned(in: ToolContext.get())) == true
         }
         let count = file.certificates.count { !chain.contains($0) && !isRoot($0) }
-        guard count > 0, let certificate = chain.first else { return }
+        guard count > 0, let certificate = chain.first else { return false }
         let subject =
             CertificateFacts(der: certificate).flatMap { $0.subject.isEmpty ? nil : $0.subject } ?? "the server"
         Output.note(
             "\(path) has \(count) more certificate\(count == 1 ? "" : "s"); only the one for \(subject) was imported,"
                 + " together with its intermediates.")
+        return true
     }
 
     private static func askPassphrase(of path: String) throws -> Secret {

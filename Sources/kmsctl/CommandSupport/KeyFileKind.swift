@@ -22,10 +22,10 @@ package enum KeyFileKind: Sendable {
     /// - Throws: `CommandFailure` if the file is unreadable or has no key.
     package init(path: String) throws(CommandFailure) {
         let remedy = "Specify a private key or a key reference that this user can read."
-        let content: Secret
+        let (bytes, content): (Secret, Secret)
         do {
             var file = try GivenFile(path: path)
-            content = Secret(copying: &file.bytes)
+            (bytes, content) = (Secret(file.bytes), file.takeContent())
         } catch {
             throw CommandFailure(.input, "cannot read \(Redaction.path(path)): \(error.reason)", remedy: remedy)
         }
@@ -40,13 +40,10 @@ package enum KeyFileKind: Sendable {
             self = .privateKey
         } else if file.isLocked {
             self = .encrypted
-        } else if let uri = Self.uri(in: content) {
-            let lines = content.text.unicodeScalars.drop { $0 == "\u{FEFF}" }.split(separator: "\n")
-            let begin = "-----BEGIN PKCS#11 PROVIDER URI-----".unicodeScalars
-            let isReadable = lines.contains {
-                $0.starts(with: begin) && $0.dropFirst(begin.count).allSatisfy { $0 <= " " }
-            }
-            self = .reference(uri: uri, isReadableByOpenSSL: isReadable)
+        } else if let (uri, _) = KeyReference.first(in: content) {
+            // OpenSSL gets the bytes, in which it allows only a mark of UTF-8.
+            let raw = bytes.withBytes { Secret($0.trimmingPrefix([0xEF, 0xBB, 0xBF])) }
+            self = .reference(uri: uri, isReadableByOpenSSL: KeyReference.first(in: raw)?.isReadableByOpenSSL == true)
         } else if !file.privateKeys.isEmpty {
             self = .hsmReference
         } else {
@@ -62,31 +59,12 @@ package enum KeyFileKind: Sendable {
         case nil: break
         }
         guard var file = try? GivenFile(path: path) else { return false }
-        return MasterKeyFormat.matches(Secret(copying: &file.bytes))
+        return MasterKeyFormat.matches(file.takeContent())
     }
 
     /// The URI in a file that is known to have no private key.
     package static func referenceURI(inFile path: String) -> String? {
         guard var file = try? GivenFile(path: path) else { return nil }
-        return uri(in: Secret(copying: &file.bytes))
-    }
-
-    /// The URI of the first reference block. It is the last element of the block's DER.
-    private static func uri(in content: Secret) -> String? {
-        content.withBytes { bytes -> String? in
-            guard let begin = range(of: "-----BEGIN PKCS#11 PROVIDER URI-----", in: bytes[...]),
-                let end = range(of: "-----END PKCS#11 PROVIDER URI-----", in: bytes[begin.upperBound...]),
-                let der = Data(
-                    base64Encoded: Data(bytes[begin.upperBound..<end.lowerBound]), options: .ignoreUnknownCharacters)
-            else { return nil }
-            let text = Array(der)
-            return text.firstRange(of: "pkcs11:".utf8).map { String(decoding: text[$0.lowerBound...], as: UTF8.self) }
-        }
-    }
-
-    /// `firstRange` is not specialized for bytes, and would take a twelfth of the time of a status with 1,000 sites.
-    private static func range(of marker: String, in bytes: Slice<UnsafeRawBufferPointer>) -> Range<Int>? {
-        let pattern = Array(marker.utf8)
-        return bytes.indices.first { bytes[$0...].starts(with: pattern) }.map { $0..<$0 + pattern.count }
+        return KeyReference.first(in: Secret(copying: &file.bytes))?.uri
     }
 }

@@ -56,34 +56,24 @@ package enum PrivateFile {
     package static func checkContent(of path: String, isOnly what: String, labels: [String]) throws {
         guard exists(path), case .file(let file) = try place(of: path), !isMissingOrEmpty(file) else { return }
         var old = try InputFile.read(file, what: "the existing file")
-        let content: Secret = Secret(copying: &old.bytes)
-        let isReplaceable: Bool = hasOnlyBlocks(labels, content) || hasOnlyObjects(labels, content)
-        guard !isReplaceable else { return }
+        guard !hasOnly(labels, old.takeContent()) else { return }
         throw CommandFailure(
             .input, "\(path) is not \(what), and may contain a private key",
             remedy: "Specify another file. Move or delete it only if nothing uses it."
         )
     }
 
-    /// Looks only at the boundary lines, so that a file with a damaged block can be repaired.
-    private static func hasOnlyBlocks(_ labels: [String], _ content: Secret) -> Bool {
-        content.withBytes { bytes -> Bool in
-            let borders = labels.map { Array("-----BEGIN \($0)-----".utf8) }
-            let known = bytes.indices.count { start in
-                bytes[start] == UInt8(ascii: "-") && borders.contains { bytes[start...].starts(with: $0) }
-            }
-            // The two border lines of each block have all the dashes.
-            return bytes.starts(with: "-----BEGIN ".utf8) && bytes.count { $0 == UInt8(ascii: "-") } == 20 * known
-        }
-    }
-
-    private static func hasOnlyObjects(_ labels: [String], _ content: Secret) -> Bool {
+    private static func hasOnly(_ labels: [String], _ content: Secret) -> Bool {
+        guard let blocks = try? PEM.blocks(in: content), blocks.isEmpty || !PEM.hasOtherText(content, than: blocks)
+        else { return false }
+        // The labels suffice, so that a file with a damaged block can be repaired.
+        if !blocks.isEmpty, blocks.allSatisfy({ labels.contains($0.label) }) { return true }
         guard let file = try? KeyFile(content, in: ToolContext.get()) else { return false }
         let hasKey: Bool = file.isLocked || !file.privateKeys.isEmpty || !file.publicKeys.isEmpty
         var found: [String] = file.others
         if !file.certificates.isEmpty { found.append("CERTIFICATE") }
         if !file.requests.isEmpty { found.append("CERTIFICATE REQUEST") }
-        return !hasKey && !file.hasOtherText && !found.isEmpty && found.allSatisfy(labels.contains)
+        return !hasKey && !found.isEmpty && found.allSatisfy(labels.contains)
     }
 
     /// Creates or replaces a regular file in one step.
@@ -141,7 +131,7 @@ package enum PrivateFile {
     package static func isMissingOrEmpty(_ path: String) -> Bool {
         guard exists(path) else { return true }
         guard var file = try? GivenFile(path: path, limit: 64) else { return false }
-        return PlainText.utf8(Secret(copying: &file.bytes)).withBytes { $0.allSatisfy(" \t\r\n".utf8.contains) }
+        return file.takeContent().withBytes { $0.allSatisfy(" \t\r\n".utf8.contains) }
     }
 
     /// Makes the missing folders on the way, each for its owner only.

@@ -7,7 +7,6 @@ package enum SecretInput {
         let content = try content(path, what: what)
         do throws(SecretTextError) {
             let text = try SecretText(content)
-            if text.isGuess { Output.note("\(path) is not UTF-8; \(what) in it was read as Windows-1252") }
             if text.hasWrapping {
                 Output.note("\(what) in \(path) has white space or quotation marks around it, which are part of it")
             }
@@ -18,12 +17,12 @@ package enum SecretInput {
         }
     }
 
-    /// The same for a secret that was set before, perhaps by an earlier version: what it may be, the likeliest first.
+    /// The same for a secret that was set before: what it may be, the likeliest first.
     package static func readings(_ path: String, what: String) throws -> [Secret] {
-        let content = try content(path, what: what)
-        let readings = SecretText.readings(of: content)
+        var file = try read(path, what: what)
+        let (readings, problem) = SecretText.readings(of: &file)
         guard !readings.isEmpty else { throw CommandFailure(.input, "\(what) in \(path) is empty") }
-        if let problem = SecretText.problem(content) { Output.note("\(what) in \(path) \(problem.reason)") }
+        if let problem { Output.note("\(what) in \(path) \(problem.reason)") }
         return readings
     }
 
@@ -31,10 +30,14 @@ package enum SecretInput {
         Output.noteOnce("\(path) can be read by every user of this machine; chmod 600 it")
     }
 
-    /// A file as it is.
     package static func content(_ path: String, what: String) throws -> Secret {
-        var file = try InputFile.read(path, what: what, limit: 1 << 16)
+        var file = try read(path, what: what)
+        return file.takeContent()
+    }
+
+    private static func read(_ path: String, what: String) throws -> GivenFile {
+        let file = try InputFile.read(path, what: what, limit: 1 << 16)
         if file.isWorldReadable { warnAboutMode(path) }
-        return Secret(copying: &file.bytes)
+        return file
     }
 }

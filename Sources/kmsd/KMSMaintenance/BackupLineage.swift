@@ -19,7 +19,7 @@ struct BackupLineage {
             }
             guard let found, let text = found.manifest,
                 let manifest = try? JSONDecoder().decode(Backup.Manifest.self, from: Data(text)),
-                let start = Timestamp(utc: manifest.time)
+                let start = Timestamp(iso8601: manifest.time)
             else { return nil }
             time = start.seconds
             accounts = found.accounts

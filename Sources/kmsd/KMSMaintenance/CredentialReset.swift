@@ -41,7 +41,8 @@ package struct CredentialReset: Sendable {
 
     private func reset(_ credential: String, _ change: (_ userID: String, Database) throws -> Void) throws -> Result {
         try directory.checkModes()
-        try directory.lock()
+        let lock = try directory.lock()
+        defer { lock.release() }
         let store = try DataStore.open(directory, masterKey: masterKey, tell: tell)
         defer { try? store.pool.close() }
         do {

@@ -17,7 +17,7 @@ package struct MasterKeyRotation {
     private let replacement: KeyReplacement
     private let directory: DataDirectory
     private let store: DataStore
-    private let lock: Int32
+    private let lock: FileLock
     private let newKey: MasterKey
     private let newText: Secret?
     /// The file that the key is in now, or will be.
@@ -32,10 +32,7 @@ package struct MasterKeyRotation {
     ) throws {
         self.directory = directory
         try directory.checkModes()
-        let lock = try directory.lock()
-        self.lock = lock
-        var isReady = false
-        defer { if !isReady { Glibc.close(lock) } }
+        lock = try directory.lock()
         store = try MasterKeyRotation.open(directory, source)
         replacement = try KeyReplacement(of: store.masterKey.key, in: directory)
         let context = try ProcessContext.get()
@@ -62,7 +59,6 @@ package struct MasterKeyRotation {
             case .passphrase: .file(file, isWrapped: true)
             case .variable(_, let name): .variable(name)
             }
-        isReady = true
     }
 
     /// In this order; a test stops after each.
@@ -78,7 +74,7 @@ package struct MasterKeyRotation {
     }
 
     package func run() throws -> Result {
-        defer { Glibc.close(lock) }
+        defer { lock.release() }
         do {
             for step in steps { try step() }
         } catch let error as DatabaseError {
@@ -101,7 +97,8 @@ package struct MasterKeyRotation {
         _ directory: DataDirectory, from source: MasterKeySource, to new: () throws -> NewMasterKey
     ) throws -> String {
         try directory.checkModes()
-        try directory.lock()
+        let lock = try directory.lock()
+        defer { lock.release() }
         let store = try MasterKeyRotation.open(directory, source)
         defer { try? store.pool.close() }
         guard case .file(let file, true) = store.masterKey.place else {

@@ -23,16 +23,13 @@ struct OldBackups {
 
     /// Lets one backup at a time write into kmsd's own folder, and deletes what a killed one has left there.
     static func locking<Value>(_ folder: String, _ body: () throws -> Value) throws -> Value {
-        let descriptor = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw StartError(cannot: "open \(folder)", errno) }
-        defer { close(descriptor) }
-        // Some network file systems cannot lock a folder.
-        guard flock(descriptor, LOCK_EX) == 0 else { return try body() }
+        guard let lock = FileLock(folder: folder) else { throw StartError(cannot: "open \(folder)", errno) }
+        guard lock.take(waiting: true) == .taken else { return try body() }
         for name in (try? GivenFile.names(inFolder: folder)) ?? []
         where name.hasPrefix("kmsd-2") && name.contains("Z.unfinished-") {
             unlink("\(folder)/\(name)")
         }
-        return try body()
+        return try lock.holding(body)
     }
 
     /// The file that the operator means: a folder stands for its newest backup, and nil for kmsd's own folder.

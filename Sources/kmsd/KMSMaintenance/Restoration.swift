@@ -81,8 +81,8 @@ package struct Restoration: Sendable {
         _ = try RestoreKeys.file(of: masterKey, for: directory)
         let leftovers = target.removeLeftovers()
         let kept = target.isOccupied ? target.keptPath : nil
-        var lock: Int32 = -1
-        defer { close(lock) }
+        var lock: FileLock?
+        defer { lock?.release() }
         do {
             var result = try target.fill { temporary in
                 try fill(temporary, manifest, progress, tell) {
@@ -184,7 +184,7 @@ package struct Restoration: Sendable {
             try SettingStore.remove(.journal, in: db)
             try RetentionFile(in: temporary).restore(from: db, isWanted: keepsRetentionFile)
             try FleetStore.markReportsAsRestored(in: db)
-            try BackupLineage.recordRestore(ofBackupAt: Timestamp(utc: manifest.time), in: db)
+            try BackupLineage.recordRestore(ofBackupAt: Timestamp(iso8601: manifest.time), in: db)
             let postponed = try restartWaitingPeriods(in: db)
             try store.keys.chain.append(
                 [AuditEvent(system: "Restored from a backup of \(manifest.time)")] + postponed, in: db)
@@ -205,7 +205,7 @@ package struct Restoration: Sendable {
         if tested == nil {
             result.masterKeyFile = try masterKeys.install(for: directory)
             try freeze()
-            try catchUp(store, masterKeys, from: Timestamp(utc: manifest.time) ?? .never, &result)
+            try catchUp(store, masterKeys, from: Timestamp(iso8601: manifest.time) ?? .never, &result)
             try compareObjects(in: store, &result)
             try BackupKey(masterKeys.latest.key).save(in: temporary)
         }
@@ -216,7 +216,7 @@ package struct Restoration: Sendable {
         try store.pool.close()
         try FileCheck.sync(temporary.databaseFile)
         BackupStatus.create(in: temporary)
-        if let start = Timestamp(utc: manifest.time) {
+        if let start = Timestamp(iso8601: manifest.time) {
             BackupStatus.record((start, Path.resolved(file) ?? file), in: temporary)
         }
         if let file = result.masterKeyFile { try KeyFolder.link(temporary, to: file) }
@@ -271,7 +271,7 @@ package struct Restoration: Sendable {
             let check = try KMSDatabase.openForReading(copy.databaseFile).read { db in
                 try StoreKeys.check(CryptoEngine(masterKey: masterKey, in: ProcessContext.get()), in: db)
             }
-            if check == .withoutBackupKey || check == .withoutHead {
+            if check == .withoutBackupKey {
                 guard !acceptsUnauthenticated, tested == nil else { return }
                 throw StartError(
                     "an early release wrote \(file), so edited permissions cannot be detected, and nothing was restored; "

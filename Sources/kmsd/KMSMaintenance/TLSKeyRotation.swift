@@ -11,7 +11,8 @@ package enum TLSKeyRotation {
         throws -> String
     {
         try directory.checkModes()
-        try directory.lock()
+        let lock = try directory.lock()
+        defer { lock.release() }
         let store = try DataStore.open(directory, masterKey: masterKey, tell: tell)
         defer { try? store.pool.close() }
         do {

@@ -35,7 +35,8 @@ package struct Server: Sendable {
     /// - Parameter onReady: called once with the addresses, when connections are accepted on all.
     package func run(onReady: @escaping @Sendable ([ListenAddress]) -> Void) async throws {
         try directory.checkModes(canBeNew: true)
-        try directory.lock()
+        let lock = try directory.lock()
+        defer { lock.release() }
         DiskRoom.giveWhenFull(directory, logger: logger)
         let limits = FileLimit.fitting(settings.limits, logger: logger)
         if !settings.isStandby { BackupWatch.backUpBeforeUpgrade(directory, logger: logger) }

@@ -5,7 +5,6 @@ import KMSSupport
 enum NewSecret {
     static func file(_ path: String, what: String) throws -> Secret {
         let text = try SecretFile.line(path, what: what)
-        if text.isGuess { Output.complain("\(path) is not UTF-8; the \(what) in it was read as Windows-1252") }
         if text.hasWrapping {
             Output.complain(
                 "the \(what) in \(path) has white space or quotation marks around it; they are treated as part of it")

@@ -23,11 +23,7 @@ private struct Interface {
             flags: CKF_INTERFACE_FORK_SAFE)
     }
 
-    /// Our own interfaces only grow, so each also serves its earlier minor versions.
-    func serves(_ wanted: CK_VERSION) -> Bool {
-        wanted.major == version.major
-            && (name.description.hasPrefix("Vendor") ? wanted.minor <= version.minor : wanted.minor == version.minor)
-    }
+    func serves(_ wanted: CK_VERSION) -> Bool { wanted.major == version.major && wanted.minor == version.minor }
 
     /// `Include/kms_tasks.h`.
     static var tasks: Interface {

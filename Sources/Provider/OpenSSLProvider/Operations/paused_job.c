@@ -72,8 +72,6 @@ static struct errand *new_errand(const struct signing_request *request, struct b
     return errand;
 }
 
-static int has_version_1_1(const struct kms_tasks *tasks) { return tasks->version.minor >= 1; }
-
 /* Ends the job's part in its signature, and cancels the signature if it has no result yet. */
 static void leave_errand(struct bell *bell) {
     struct errand *errand = bell->errand;
@@ -82,8 +80,7 @@ static void leave_errand(struct bell *bell) {
     /* The connection still owns the eventfd, and the job the work item, so neither count reaches zero here. */
     if (atomic_exchange(&errand->bell, NULL) != NULL) {
         atomic_fetch_sub(&bell->owners, 1);
-        const struct kms_tasks *tasks = module_tasks();
-        if (has_version_1_1(tasks) && tasks->cancel(errand)) atomic_fetch_sub(&errand->owners, 1);
+        if (module_tasks()->cancel(errand)) atomic_fetch_sub(&errand->owners, 1);
     }
     release_errand(errand);
 }
@@ -165,8 +162,7 @@ static void pause_job(ASYNC_WAIT_CTX *context, const struct bell *bell) {
 
 /* Whether the job is a handshake of our NGINX module. Nothing tells what another program's job signs. */
 static int is_nginx_handshake(ASYNC_WAIT_CTX *context) {
-    int status = ASYNC_WAIT_CTX_get_status(context);
-    return status == KMS_JOB_BATCHING || status == KMS_JOB_CANCELLABLE;
+    return ASYNC_WAIT_CTX_get_status(context) == KMS_JOB_CANCELLABLE;
 }
 
 /* Pauses until our NGINX module starts this signature's batch. Returns the niceness. */
@@ -179,23 +175,17 @@ static CK_ULONG wait_for_batch(ASYNC_WAIT_CTX *context) {
 
 static void hold(int holds) {
     const struct kms_tasks *tasks = module_tasks();
-    if (tasks != NULL && tasks->version.minor >= 2) tasks->hold(holds != 0);
+    if (tasks != NULL) tasks->hold(holds != 0);
 }
 
 const struct kms_batching paused_job_batching = {hold};
 
 static void start_worker(void) {
     const struct kms_tasks *tasks = module_tasks();
-    if (tasks != NULL && tasks->version.minor >= 3) tasks->keep_ready();
+    if (tasks != NULL) tasks->keep_ready();
 }
 
 const struct kms_worker paused_job_worker = {start_worker};
-
-static CK_RV begin(const struct kms_tasks *tasks, struct errand *errand, CK_ULONG niceness) {
-    CK_SLOT_ID slot = atomic_load(&errand->request.key->private_half.slot);
-    if (tasks->version.minor >= 3) return tasks->begin_in_slot(run, errand, niceness, slot);
-    return has_version_1_1(tasks) ? tasks->begin_nice(run, errand, niceness) : tasks->begin(run, errand);
-}
 
 void paused_job_sign(const struct signing_request *request, struct signing_result *result) {
     const struct kms_tasks *tasks = module_tasks();
@@ -218,7 +208,7 @@ void paused_job_sign(const struct signing_request *request, struct signing_resul
     errand->is_handshake = is_handshake;
     bell->errand = errand;
     /* The result belongs to the task from here on; it may be there before this call returns. */
-    CK_RV refusal = begin(tasks, errand, niceness);
+    CK_RV refusal = tasks->begin_in_slot(run, errand, niceness, atomic_load(&request->key->private_half.slot));
     if (refusal != CKR_OK) {
         errand->result.code = refusal;
         finish(errand);

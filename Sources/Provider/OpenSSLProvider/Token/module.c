@@ -76,8 +76,12 @@ static int start(const struct provider *provider, void *library, CK_FUNCTION_LIS
             result);
     }
     const struct kms_tasks *offered = find_interface(library, KMS_TASKS_INTERFACE);
+    const struct kms_loading *loads = find_interface(library, KMS_LOADING_INTERFACE);
+    if (offered != NULL && (offered->version.minor < 3 || loads == NULL || loads->version.minor < 2)) {
+        return raise_error(provider, ERROR_MODULE, "the PKCS#11 module is older than version 0.5.0; upgrade kms-pkcs11");
+    }
     atomic_store(&tasks, offered);
-    atomic_store(&loading, find_interface(library, KMS_LOADING_INTERFACE));
+    atomic_store(&loading, loads);
     if (offered == NULL || !provider->starts_early || offered->prepare() == CKR_OK) return 1;
     return raise_error(provider, ERROR_MODULE, "openssl.cnf sets `thread = early`, but no thread can start");
 }

@@ -41,14 +41,14 @@ const struct kms_key_state key_state = {observe_withdrawals, is_unusable};
 
 /* NULL without an observer. Keys then load as in any other program. */
 static const struct kms_loading *observed_module(void) {
-    return current.observer != NULL ? module_loading_since(1) : NULL;
+    return current.observer != NULL ? module_loading() : NULL;
 }
 
 /* The slots whose last search had no observer, by position. No slot has the ID 0. */
 static _Atomic CK_SLOT_ID unobserved_slots[MAX_SLOTS];
 
 void observer_refresh_unobserved(void) {
-    const struct kms_loading *loading = module_loading_since(1);
+    const struct kms_loading *loading = module_loading();
     if (loading == NULL) return;
     for (CK_ULONG position = 0; position < MAX_SLOTS; position++) {
         CK_SLOT_ID slot = unobserved_slots[position];

@@ -75,7 +75,7 @@ static struct token_status find_in_slot(const struct lookup *lookup, CK_SLOT_ID 
 
 /* During an outage, a signature can do without the lookup if the slot has a fallback. */
 static int use_placeholder(const struct lookup *lookup, CK_SLOT_ID slot) {
-    const struct kms_loading *loading = module_loading_since(2);
+    const struct kms_loading *loading = module_loading();
     if (!lookup->is_for_signature || loading == NULL || atomic_load(&lookup->key->is_refused)) return 0;
     unsigned char *der = NULL;
     int length = i2d_PUBKEY(*lookup->public_half, &der);

@@ -70,7 +70,7 @@ int token_is_chosen(
     if (name->slot != 0 && name->slot != slot) return 0;
     char *const *traits = name->traits;
     if (name->slot == 0 && name->token == NULL && traits[TRAIT_SERIAL] == NULL) {
-        const struct kms_loading *loading = module_loading_since(2);
+        const struct kms_loading *loading = module_loading();
         if (loading != NULL && loading->is_fallback(slot)) return 0;
     }
     if (!key_name_selects_token(name)) return 1;

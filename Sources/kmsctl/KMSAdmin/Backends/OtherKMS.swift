@@ -217,7 +217,7 @@ extension Sobject {
         keySize = key.bits
         ellipticCurve = key.curve
         state = key.state
-        createdAt = key.creationTime.flatMap(Timestamp.init(inAnyZone:))
+        createdAt = key.creationTime.flatMap(Timestamp.init(iso8601:))
         activationDate = key.startSeconds.map { Timestamp(seconds: $0) }
         deactivationDate = key.endSeconds.map { Timestamp(seconds: $0) }
         // OpenBao disables a key by soft deletion.

@@ -23,8 +23,8 @@ extension CertificateChain {
             throw KeyFileInput.failure(content.lacks("certificate"), path, remedy: remedy)
         }
         try self.init(leaf, candidates: all)
-        guard content.privateKeys.isEmpty, let file = try? GivenFile(path: path) else { return }
-        readNotes(inFile: file.bytes)
+        guard content.privateKeys.isEmpty, var file = try? GivenFile(path: path) else { return }
+        readNotes(inFile: file.takeContent().withBytes { Array($0) })
     }
 
     /// Reads the content of a chain file.
@@ -44,8 +44,7 @@ extension CertificateChain {
         readNotes(inFile: content)
     }
 
-    private mutating func readNotes(inFile content: [UInt8]) {
-        let bytes: [UInt8] = PlainText.utf8(Secret(content)).withBytes { Array($0) }
+    private mutating func readNotes(inFile bytes: [UInt8]) {
         let line = bytes.split { $0 < 0x20 }.last { $0.starts(with: Self.notesPrefix.utf8) }
         readNotes(
             line.map { String(decoding: $0.dropFirst(Self.notesPrefix.count).filter { $0 > 0x20 }, as: UTF8.self) })

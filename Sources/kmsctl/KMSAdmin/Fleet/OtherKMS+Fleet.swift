@@ -83,15 +83,13 @@ extension OtherKMS {
 
     package func causeOfMissingReports() throws -> String? {
         guard let store = backend.reportStore else { return nil }
-        if let reporters = try ifReportsAreKept({ try store.reporters(deadline: deadline) }) {
-            return reporters.contains { $0.holder.kind == .server } ? "not all web servers have reported yet" : nil
-        }
+        guard try ifReportsAreKept({ try store.reporters(deadline: deadline) }) == nil else { return nil }
         // A slot's own credential sees no mounts. It is the way of a group that kmsctl has not set up.
         guard isAdministrator, try perform({ try store.keepsReports(deadline: deadline) }) else { return nil }
         return "this token cannot read the web servers' reports; see the administrator's policy in openbao.md"
     }
 
-    /// Returns nil unless all of the group's servers can report.
+    /// Returns nil unless the group has servers, and this login can read their reports.
     ///
     /// - Parameter objects: the keys to compare. Each costs a request.
     private func view(of objects: () throws -> [Sobject]) throws -> FleetView? {
@@ -111,13 +109,6 @@ extension OtherKMS {
                     id: holder.reportID, name: holder.title, role: holder.role, groups: [""],
                     managedGroups: holder.kind == .renewer ? [""] : [], createdAt: since))
             try perform { try addReports(of: holder, store, to: &ledger, at: clock, restoredUntil: restored) }
-        }
-        let reporting = Set(ledger.reports.map(\.appID))
-        let outdated = servers.filter { $0.isUpgraded && !reporting.contains($0.holder.reportID) }
-        guard outdated.isEmpty else {
-            let names = Output.firstFew(outdated.map(\.holder.name))
-            Output.noteOnce("the reports are used once these servers have synced with a current kmsctl: \(names)")
-            return nil
         }
         ledger.removeGoneHosts(at: clock)
         inventory.keys = try keys(among: objects())

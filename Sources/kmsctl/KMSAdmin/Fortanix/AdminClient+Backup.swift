@@ -9,7 +9,7 @@ extension AdminClient {
         do {
             return try get("/sys/v1/backup", doing: "reading the last backup's time", as: LastBackup.self)
         } catch let failure as CommandFailure where failure.code == .notFound || failure.code == .refused {
-            // An older kmsd lacks the route, and a reverse proxy may block it.
+            // A reverse proxy may block the route.
             return nil
         }
     }

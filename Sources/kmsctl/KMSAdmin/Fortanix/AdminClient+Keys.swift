@@ -124,7 +124,7 @@ extension AdminClient: KeyManager {
         }
         // An archived signature can be later than a management record.
         let archived: Timestamp? = (try? AuditPages.reach(self))?.archivedBefore
-        guard let time = Timestamp(utc: record.time) else { return "at \(record.time): \(record.message)" }
+        guard let time = Timestamp(iso8601: record.time) else { return "at \(record.time): \(record.message)" }
         if let archived, time <= archived { return nil }
         return "\(Self.ago(time)): \(record.message)"
     }

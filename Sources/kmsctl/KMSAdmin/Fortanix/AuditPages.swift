@@ -41,12 +41,6 @@ package struct AuditPages {
         try client.get("/sys/v1/logs?size=1", doing: "reading the audit log", as: AuditResponse.self)
     }
 
-    /// Whether this kmsd can leave routine entries out. Earlier releases would ignore the parameter.
-    package static func canOmitRoutine(_ client: AdminClient) throws -> Bool {
-        let path: String = "/sys/v1/logs?size=0&include_routine=false"
-        return try client.get(path, doing: "reading the audit log", as: AuditResponse.self).managementSince != nil
-    }
-
     /// Hands over the newest `count` entries, or all, oldest first. Two pages are in memory, however many there are:
     /// on the way to the oldest it only notes where the pages begin, and reads them again on the way back.
     package func forEach(newest count: Int?, _ body: (AuditHit) throws -> Void) throws {

@@ -7,6 +7,6 @@ extension Remedies {
     package func newKey(for name: String) -> String {
         offersRotation
             ? "run `kmsctl key rotate \(name.shellWord)`"
-            : "run `kmsctl key generate` with a new name, and move an adopted site to that key with `kmsctl nginx sync --site NAME --key NEW`"
+            : "run `kmsctl key generate` with a new name, or for an adopted site `kmsctl site rotate NAME --key NEW`"
     }
 }

@@ -40,8 +40,8 @@ package struct ServerFile {
     private static func read(_ path: String) throws -> (root: ConfigurationDocument.Table, isWorldReadable: Bool) {
         var file = try InputFile.read(path, what: "the server file")
         defer { file.bytes.withUnsafeMutableBytes { Secret.wipe($0) } }
-        do { return (try ConfigurationDocument(file.bytes).root, file.isWorldReadable) } catch {
-            throw failure(path, "line \(error.line) is not TOML")
+        do { return (try ConfigurationDocument(file).root, file.isWorldReadable) } catch {
+            throw failure(path, error.line > 0 ? "line \(error.line) is not TOML" : error.reason)
         }
     }
 

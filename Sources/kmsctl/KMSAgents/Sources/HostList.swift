@@ -22,7 +22,7 @@ package enum HostList {
         let file = try InputFile.read(path, what: "the hosts file")
         let root: ConfigurationDocument.Table
         do {
-            root = try ConfigurationDocument(file.bytes).root
+            root = try ConfigurationDocument(file).root
         } catch {
             throw failure(path, error.line, "\(error.reason); \(error.remedy)")
         }

@@ -47,7 +47,7 @@ final class FolderStore: EntryStore {
         guard !changes.isEmpty else { return }
         defer { changes = [] }
         let lock = try lock()
-        defer { close(lock) }
+        defer { lock.release() }
         let old = try current
         let new = try Generation(in: folder)
         do {
@@ -100,20 +100,18 @@ final class FolderStore: EntryStore {
         }
     }
 
-    /// Agents with the same folder wait for each other, 10 s at most. The lock ends with the descriptor.
-    private func lock() throws -> CInt {
+    /// Agents with the same folder wait for each other, 10 s at most.
+    private func lock() throws -> FileLock {
         let path = "\(folder.path)/\(FolderContent.lock)"
-        let descriptor = Glibc.open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0o600)
-        guard descriptor >= 0 else { throw OutputFolder.failure(path) }
+        guard let lock = FileLock(file: path) else { throw OutputFolder.failure(path) }
         let deadline = Deadline(milliseconds: 10_000)
-        while flock(descriptor, LOCK_EX | LOCK_NB) != 0 {
+        while lock.take() != .taken {
             guard !deadline.isOver else {
-                close(descriptor)
                 throw CommandFailure(
                     .temporary, "another agent is writing to \(folder.path)", remedy: "Try again later.")
             }
             Gate.pause(milliseconds: 50)
         }
-        return descriptor
+        return lock
     }
 }

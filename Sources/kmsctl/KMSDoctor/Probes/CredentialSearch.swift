@@ -89,7 +89,7 @@ struct CredentialSearch {
             return if case .reference(let uri, _)? = try? KeyFiles.kind(of: path) { Secret(uri) } else { nil }
         }
         guard var file = try? GivenFile(path: path, limit: 16 << 20) else { return nil }
-        return PlainText.utf8(Secret(copying: &file.bytes))
+        return file.takeContent()
     }
 
     /// Searches the file that a setting names, if it names one.

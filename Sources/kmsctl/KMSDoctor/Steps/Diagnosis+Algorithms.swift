@@ -18,7 +18,7 @@ extension Diagnosis {
         guard let context = try? ToolContext.get() else { return }
         for path in Set(nginx.certificates.map(nginx.resolve)).sorted() {
             guard var file = try? GivenFile(path: path),
-                let chain = try? KeyFile(Secret(copying: &file.bytes), in: context).chain(in: context)
+                let chain = try? KeyFile(file.takeContent(), in: context).chain(in: context)
             else { continue }
             warn(.nginx, path, obstacle: chain.compactMap { $0.obstacle(in: context) }.first)
         }

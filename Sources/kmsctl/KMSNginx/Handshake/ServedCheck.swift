@@ -109,8 +109,7 @@ package struct ServedCheck {
                 remedy: "Set ssl_certificate and ssl_certificate_key to that file, and run the agent again.")
         case .stopped: remedy = "Start it"
         case .other: remedy = log + " for a rejected reload or a conflicting server name"
-        case .handshakeFailed:
-            remedy = log + ", and run `kmsctl doctor`. `agent deploy` can test another address with --connect"
+        case .handshakeFailed: remedy = log + ", and run `kmsctl doctor`, which tests the permission to sign"
         default: remedy = log
         }
         return CommandFailure(

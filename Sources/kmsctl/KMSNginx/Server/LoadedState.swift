@@ -32,8 +32,10 @@ package final class LoadedState {
     private lazy var loader: Loader = {
         let names = process.libraries.map(\.fileName)
         if names.isEmpty || names.contains(where: Self.otherLoaders.contains) { return .unknown }
-        return names.contains { $0.contains("kms") } ? .ours : .absent
+        return hasOurLibrary ? .ours : .absent
     }()
+
+    private lazy var hasOurLibrary: Bool = process.libraries.contains { $0.hasSuffix("kms_pkcs11.so") }
 
     private static var otherLoaders: Set<String> { ["pkcs11.so", "libpkcs11.so", "pkcs11prov.so"] }
 
@@ -61,12 +63,12 @@ package final class LoadedState {
     }
 
     /// Whether NGINX read other settings at its start than the file has now.
-    package func hasOtherSettings(than settings: SettingsDigest) -> Bool {
+    fileprivate func hasOtherSettings(than settings: SettingsDigest) -> Bool {
         guard let loaded = digests?.first else {
             guard digests == nil || !engineKeys.isEmpty else { return false }
             // Without the NGINX module, or with only libp11's keys, a change is visible only until the next reload.
             guard let file = settings.path, hasChanged(file) else { return false }
-            return process.libraries.contains { $0.hasSuffix("kms_pkcs11.so") }
+            return hasOurLibrary
         }
         guard let context = try? ToolContext.get() else { return false }
         return !loaded.elementsEqual(settings.current(in: context).bytes)
@@ -101,5 +103,12 @@ package final class LoadedState {
         var status = stat()
         guard let loadTime, stat(file, &status) == 0 else { return false }
         return min(status.st_mtim.seconds, status.st_ctim.seconds) > loadTime
+    }
+}
+
+extension NginxConfiguration {
+    /// Whether NGINX runs, and read other settings at its start than the module's file has now.
+    package func runsWithOtherSettings(than settings: SettingsDigest) -> Bool {
+        LoadedState(self)?.hasOtherSettings(than: settings) == true
     }
 }

@@ -135,9 +135,6 @@ package struct CommandAccess {
             failure.remedy =
                 "Run this command on the administrator's machine, after `kmsctl login` or with a cluster's token. This web server's sites are in `kmsctl nginx status`."
         }
-        if local?.contains(where: \.isRenewedBySync) == true {
-            failure.remedy? += " This server renews by itself, so self-renewal.md has its steps."
-        }
         return failure
     }
 

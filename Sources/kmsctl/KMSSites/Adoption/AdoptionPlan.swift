@@ -195,9 +195,8 @@ struct AdoptionPlan {
     private mutating func add(_ group: CertificateGroup, _ plan: RenewalPlan) throws {
         let publicKey = try group.chain.publicKeyInfo.sha256
         let old = entry(of: group, publicKey: publicKey, isRenewed: plan.renewal != nil)
-        // A template may still write the lines of an earlier release, so they change only on request.
         let needsCertificateLine =
-            old != nil && !options.sites.isEmpty && group.members.contains { !nginx.owns($0.pair.certificate.value) }
+            old != nil && group.members.contains { !nginx.owns($0.pair.certificate.value) }
         let isComplete =
             old.map { !$0.isPending && challenge.servers(for: $0).allSatisfy(challenge.isIncluded) } ?? true
         let storedSite = plan.published ?? stored.site(for: group)

@@ -149,10 +149,19 @@ struct KeySurvey {
                 .input, "\(path) is encrypted",
                 remedy: "Put its passphrase into a regular file, and name that in ssl_password_file.")
         }
-        guard !found.isForPSSOnly, let info = try? found.privateKey(in: context).subjectPublicKeyInfo() else {
+        guard !found.isForPSSOnly else {
             throw CommandFailure(.input, "the type of the key in \(path) is not supported", remedy: remedy)
         }
-        return Key(publicKey: PublicKey.normalized(info, in: context), content: content)
+        do {
+            let info = try found.privateKey(in: context).subjectPublicKeyInfo()
+            return Key(publicKey: PublicKey.normalized(info, in: context), content: content)
+        } catch {
+            throw CommandFailure(
+                .input, "\(path): \(error)",
+                remedy:
+                    "Convert an EC key with `openssl ec -param_enc named_curve`. Replace any other with an RSA or P-256 key."
+            )
+        }
     }
 
     private static func checkReplaceable(_ file: String) throws {

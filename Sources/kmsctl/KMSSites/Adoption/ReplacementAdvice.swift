@@ -84,7 +84,7 @@ extension ReplacementAdvice {
     private static func steps(moving item: AdoptionPlan.Item, to key: String, _ nginxOption: String) -> [String] {
         guard item.isCombined else { return ["Then obtain its certificates, and follow manual-setup.md."] }
         let site = item.site
-        let sync = "Then run here: kmsctl nginx sync --site \(site.name.shellWord) --key \(key.shellWord)\(nginxOption)"
+        let sync = "Then run here: kmsctl site rotate \(site.name.shellWord) --key \(key.shellWord)\(nginxOption)"
         guard site.renewal == nil else { return [sync] }
         return [KeyMove.requestAdvice(key: key, names: item.chain.names, edits: site.edits), sync]
     }

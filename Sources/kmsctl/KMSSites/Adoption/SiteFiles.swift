@@ -93,37 +93,10 @@ struct SiteFiles {
     /// NGINX takes `load_module` only before its blocks.
     mutating func addLine(of loader: LoaderSetup?) { loader?.addLine(with: &editor) }
 
-    /// Points the blocks of a site that has only a key reference at one file with reference and chain.
-    ///
-    /// - Parameter content: nil if that file is current.
-    mutating func combine(_ site: Site, _ entry: inout SiteList.Entry, in blocks: [NginxSite], content: [UInt8]?) throws
-    {
-        let configuration = nginx.configuration
-        func lines(_ name: String, of block: NginxSite, with file: String) -> [NginxDirective] {
-            configuration.directives(name, in: configuration.blocks[block.block]).filter {
-                configuration.resolve($0.value).realPath == file
-            }
-        }
-        let keyLines = blocks.map { lines("ssl_certificate_key", of: $0, with: site.keyFile) }
-        guard !keyLines.contains(where: \.isEmpty) else {
-            throw CommandFailure(
-                .input,
-                "a server block uses \(site.certificateFile) without the key reference, and would keep the old certificate",
-                remedy: "Run `kmsctl nginx adopt` for that block.")
-        }
-        let name = entry.combinedFile
-        try Deployment.checkContent(of: path(name))
-        for line in keyLines.joined() + blocks.flatMap({ lines("ssl_certificate", of: $0, with: site.certificateFile) })
-        {
-            _ = try point(line, to: name, &entry)
-        }
-        entry.files = (entry.files + [name]).unique
-        contents[path(name)] = content
-    }
-
     private func path(_ name: String) -> String { nginx.file(name) }
 
-    private mutating func point(_ directive: NginxDirective, to name: String, _ site: inout SiteList.Entry) throws
+    @discardableResult
+    mutating func point(_ directive: NginxDirective, to name: String, _ site: inout SiteList.Entry) throws
         -> String?
     {
         let engine = EngineKey(directive.value)?.title

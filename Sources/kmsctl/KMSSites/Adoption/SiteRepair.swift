@@ -32,7 +32,7 @@ final class SiteRepair {
     private var nginx: LocalNginx { host.nginx }
     var hasSites: Bool { !statuses.isEmpty }
     var hasChanges: Bool { !notes.isEmpty || statuses.contains { !repairs(of: $0).isEmpty } }
-    var rewritesConfiguration: Bool { loader?.library != nil || statuses.contains { $0.steps.contains(.follow) } }
+    var rewritesConfiguration: Bool { loader?.library != nil }
     var firstKey: String? { statuses.lazy.compactMap(\.site.key).first }
     /// Whether it adds the provider to an NGINX that lacks the NGINX module.
     var startsBlocking: Bool {

@@ -4,7 +4,7 @@ import KMSFleet
 /// Decides when the operator gets a message. It is a pure function of the findings, the time and what it has decided before.
 ///
 /// A failure that hurts clients is announced immediately, and any other once it has lasted for the `Grace`. A failure that
-/// stays, or comes and goes, is announced once a day.
+/// stays, or keeps coming and going, is announced once a day.
 package struct AlarmRule: Codable, Equatable {
     /// The last argument of the alarm command.
     package enum Verdict: String, Sendable {
@@ -27,6 +27,8 @@ package struct AlarmRule: Codable, Equatable {
         var endedAt: Int64?
         var announcedAt: Int64?
         var hurtsClients: Bool = false
+        /// How often it has come back without a long pause.
+        var returns: Int?
 
         /// Whether the operator was told of it, and it has not ended.
         var isOpen: Bool { endedAt == nil && announcedAt != nil }
@@ -51,6 +53,9 @@ package struct AlarmRule: Codable, Equatable {
     /// By the IDs of their alerts.
     var failures: [String: Failure] = [:]
     var belief: Belief = .allIsWell
+
+    /// The last message has said "recovered", and the cause can be another one.
+    private static var announcedReturns: Int { 3 }
 
     package init() {}
 
@@ -86,7 +91,8 @@ package struct AlarmRule: Codable, Equatable {
     private mutating func record(_ alert: Alert, as id: String, at now: Int64) {
         var failure = failures[id] ?? Failure(since: now)
         if let endedAt = failure.endedAt {
-            let isNewOutage = alert.hurtsClients && Grace.isOver(since: endedAt, at: now)
+            failure.returns = Grace.isOver(since: endedAt, at: now) ? 0 : min(failure.returns ?? 0, 100) + 1
+            let isNewOutage = alert.hurtsClients && failure.returns ?? 0 <= Self.announcedReturns
             if isNewOutage || !failure.wasAnnounced(inDayBefore: now) { failure.announcedAt = nil }
             failure.since = now
             failure.endedAt = nil

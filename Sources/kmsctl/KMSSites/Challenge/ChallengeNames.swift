@@ -8,17 +8,12 @@ import KMSSupport
 /// The empty files ROOT/THUMBPRINT/HOST, which tell NGINX for which names it answers a renewer's challenges.
 struct ChallengeNames {
     private let root: String
-    /// The root beside the PID file. A snippet of version 0.3.0 names it until a sync has reloaded NGINX.
-    private let runtimeRoot: String
     private let snippet: ChallengeSnippet
-
-    private var roots: [String] { [root, runtimeRoot].unique }
 
     init(_ nginx: LocalNginx, snippet: ChallengeSnippet) {
         self.snippet = snippet
         let pidFile = nginx.configuration.pidFile
-        runtimeRoot = pidFile + ".kms-names"
-        root = Self.persistentRoot(for: pidFile, nginx) ?? runtimeRoot
+        root = Self.persistentRoot(for: pidFile, nginx) ?? pidFile + ".kms-names"
     }
 
     /// A reboot empties /run, and SELinux closes its files to the workers. Containers and other users cannot write here.
@@ -34,20 +29,10 @@ struct ChallengeNames {
 
     func directory(of thumbprint: String) -> String { "\(root)/\(thumbprint)" }
 
-    func isInSnippet(_ thumbprint: String) -> Bool {
-        roots.contains { snippet.nameDirectories.contains("\($0)/\(thumbprint)") }
-    }
+    func isInSnippet(_ thumbprint: String) -> Bool { snippet.nameDirectories.contains(directory(of: thumbprint)) }
 
     /// The names that NGINX answers now, except those of these thumbprints.
     func all(exceptOf others: Set<String>) -> [String] { current.filter { !others.contains($0.key) }.flatMap(\.value) }
-
-    /// - Parameter names: the host names by thumbprint. Their files replace all others.
-    func set(_ names: [String: Set<String>]) throws {
-        try Self.set(names, in: root)
-        guard runtimeRoot != root else { return }
-        let isStillRead = snippet.nameDirectories.contains { Path.parent(of: $0) == runtimeRoot }
-        try Self.set(isStillRead ? names : [:], in: runtimeRoot)
-    }
 
     /// Lets another ACME client answer for these names again; nil for all.
     func remove(_ names: [String]?) throws {
@@ -56,16 +41,11 @@ struct ChallengeNames {
     }
 
     private var current: [String: Set<String>] {
-        var names: [String: Set<String>] = [:]
-        for root in roots {
-            for thumbprint in Self.entries(of: root) {
-                names[thumbprint, default: []].formUnion(Self.entries(of: "\(root)/\(thumbprint)"))
-            }
-        }
-        return names
+        Dictionary(uniqueKeysWithValues: entries(of: root).map { ($0, Set(entries(of: directory(of: $0)))) })
     }
 
-    private static func set(_ names: [String: Set<String>], in root: String) throws {
+    /// - Parameter names: the host names by thumbprint. Their files replace all others.
+    func set(_ names: [String: Set<String>]) throws {
         for thumbprint in Set(entries(of: root)).union(names.keys) {
             let directory = "\(root)/\(thumbprint)"
             let wanted = names[thumbprint] ?? []
@@ -85,5 +65,5 @@ struct ChallengeNames {
         rmdir(root)
     }
 
-    private static func entries(of directory: String) -> [String] { (try? GivenFile.names(inFolder: directory)) ?? [] }
+    func entries(of directory: String) -> [String] { (try? GivenFile.names(inFolder: directory)) ?? [] }
 }

@@ -29,30 +29,35 @@ final class ChallengeTest {
     }
 
     /// Why the renewer's challenge would fail. A name that sync has yet to see is not tested.
-    func gap(for hosts: [String], of renewer: RenewerRecord) -> CommandFailure? {
-        gap(
-            for: hosts.filter(answeredNames.contains), port: renewer.httpPort,
-            expecting: "\(token).\(renewer.thumbprint)")
+    ///
+    /// - Parameter asksNginx: false to look only at the configuration.
+    func gap(for hosts: [String], of renewer: RenewerRecord, asksNginx: Bool = true) -> CommandFailure? {
+        if let gap = challenge.gap(for: hosts, of: renewer) { return gap }
+        guard asksNginx else { return nil }
+        return gap(for: hosts.filter(answeredNames.contains), port: renewer.httpPort) { route, host in
+            test(host, at: route.address, expecting: "\(token).\(renewer.thumbprint)")
+        }
     }
 
     /// Why a challenge of this server's own renewal would fail. The test's file lies in the webroot for a moment.
     func gap(forOwn hosts: [String], port: UInt16) -> CommandFailure? {
-        guard isRunning, let file = challenge.installed.webroot.map({ $0 + path }) else { return nil }
-        let names = hosts.filter { HostName.parse($0) == $0 }
-        let isTested = names.flatMap { challenge.routes(of: $0, port: port) }.allSatisfy(results.keys.contains)
-        if isTested { return gap(for: names, port: port, expecting: token) }
-        // This can run for each site, so the file is neither flushed nor searched for a key before its removal.
-        guard (try? PrivateFile.replace(file, with: Array(token.utf8), mode: 0o644, flushes: false)) != nil
-        else { return nil }
-        defer { unlink(file) }
-        return gap(for: names, port: port, expecting: token)
+        guard let file = challenge.installed.webroot.map({ $0 + path }) else { return nil }
+        return gap(for: hosts.filter { HostName.parse($0) == $0 }, port: port) { route, host in
+            // This can run for each site, so the file is neither flushed nor searched for a key before its removal.
+            guard (try? PrivateFile.replace(file, with: Array(token.utf8), mode: 0o644, flushes: false)) != nil
+            else { return nil }
+            defer { unlink(file) }
+            return test(host, at: route.address, expecting: token)
+        }
     }
 
-    private func gap(for hosts: [String], port: UInt16, expecting body: String) -> CommandFailure? {
+    private func gap(for hosts: [String], port: UInt16, test: (HTTPChallenge.Route, String) -> CommandFailure?)
+        -> CommandFailure?
+    {
         guard isRunning else { return nil }
         for host in hosts {
             for route in challenge.routes(of: host, port: port) {
-                let result = results[route] ?? test(host, at: route.address, expecting: body)
+                let result = results[route] ?? test(route, host)
                 results[route] = .some(result)
                 if let result { return result }
             }

@@ -68,8 +68,7 @@ struct ChallengeUpdate {
             outcome.challenges[renewer.thumbprint] = .init(thumbprint: renewer.thumbprint, newNames: [])
         }
         for (name, renewer) in plan.newNames {
-            if let gap = challenge.gap(for: [name], of: renewer) ?? observer.challengeTest.gap(for: [name], of: renewer)
-            {
+            if let gap = observer.challengeTest.gap(for: [name], of: renewer) {
                 outcome.gap = outcome.gap ?? gap
             } else {
                 outcome.challenges[renewer.thumbprint]?.newNames.append(name)

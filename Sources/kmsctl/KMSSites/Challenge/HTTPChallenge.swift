@@ -70,17 +70,14 @@ struct HTTPChallenge {
     }
 
     /// - Parameter stateDirectory: for an adoption, which writes the snippet with a webroot beside that directory.
-    init(_ nginx: LocalNginx, stateDirectory: String? = nil) {
+    init(_ nginx: LocalNginx, stateDirectory: String? = nil, keepsWebroot: Bool = true) {
         self.nginx = nginx
         let name = NginxConfiguration.challengeFileName
         file = canEdit ? nginx.file(name) : "\(ContainerStart.directory)/\(name)".realPath
         installed = ChallengeSnippet(file: file)
         names = ChallengeNames(nginx, snippet: installed)
-        let current = installed.webroot
-        // Earlier releases had it in kmsctl's directory, which hardening guides close to the workers.
-        let isOutdated = current.map(nginx.owns) ?? true
-        let new = isOutdated ? stateDirectory.map { Self.webroot(beside: $0, nginx) } : nil
-        webroot = new ?? current ?? nginx.file("webroot")
+        let current = keepsWebroot ? installed.webroot : nil
+        webroot = current ?? stateDirectory.map { Self.webroot(beside: $0, nginx) } ?? nginx.file("webroot")
         let ordinals = nginx.configuration.serverOrdinals
         for index in nginx.configuration.servers(in: ["http"]) {
             let directives = nginx.configuration.blocks[index].directives

@@ -46,7 +46,7 @@ package final class ConnectionChange: SiteChange {
         self.options = options
         access = try ServerAccess(file, slot: first, options)
         promotesFallback = kind == .move && file.connection.sharesEndpoint(with: fallback?.endpoints ?? [])
-        needsRestart = LoadedState(nginx.configuration)?.hasOtherSettings(than: configuration.digest) == true
+        needsRestart = nginx.configuration.runsWithOtherSettings(than: configuration.digest)
         switch kind {
         case .move: edit = try ModuleSettings.move(to: file, in: configuration).map(Edit.move)
         case .fallback:

@@ -74,7 +74,10 @@ struct ModuleSettings {
     /// - Parameter isRefused: whether the KMS has refused the credential.
     static func repairRemedy(for nginx: LocalNginx, isRefused: Bool) -> String {
         // A restored KMS has the credential that was replaced, which `server add` would hand out again.
-        let removal = isRefused ? "run `kmsctl server remove NAME` if the KMS still lists this server. Then " : ""
+        let removal =
+            isRefused
+            ? "run `kmsctl app update NAME --enable-login` if its login is disabled. Otherwise run `kmsctl server remove NAME` if the KMS still lists this server. Then "
+            : ""
         return "As the administrator, \(removal)run `kmsctl server add NAME --group GROUP`. Move its file here, and run"
             + " `kmsctl nginx adopt NAME.kms\(nginx.option)`."
     }
@@ -289,7 +292,7 @@ struct ModuleSettings {
     }
 
     static func isOutdated(in nginx: LocalNginx) throws -> Bool {
-        try LoadedState(nginx.configuration)?.hasOtherSettings(than: load().digest) == true
+        try nginx.configuration.runsWithOtherSettings(than: load().digest)
     }
 
     /// Fails if NGINX started with other settings. A handshake would then prove nothing about this KMS.

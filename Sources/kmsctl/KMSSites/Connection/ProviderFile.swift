@@ -8,19 +8,7 @@ import KMSSupport
 struct ProviderFile {
     let path: String
 
-    private static var header: String {
-        "# Added by `kmsctl nginx adopt`. It lets every version of NGINX read key references.\n"
-    }
-
-    /// What version 0.3.0 wrote. The file has kept its name.
-    private static var releasedContent: String {
-        """
-        # Added by `kmsctl nginx adopt`. It keeps the sites up if an upgrade removes the NGINX module.
-        # Delete this file before you add another ssl_engine, or move to an OpenSSL without engines.
-        ssl_engine kms;
-
-        """
-    }
+    private static var marker: String { "# Added by `kmsctl nginx adopt`." }
 
     /// Nil unless nginx.conf includes that directory.
     private init?(_ nginx: LocalNginx) {
@@ -44,18 +32,15 @@ struct ProviderFile {
         return file
     }
 
-    /// The file, if it is as kmsctl wrote it.
+    /// The file, if kmsctl has written it, and nobody has added to it.
     static func installed(in nginx: LocalNginx) -> ProviderFile? {
         guard let file = ProviderFile(nginx), let bytes = nginx.configuration.contents[file.path] else { return nil }
-        let own = nginx.configuration.kmsProviders.map(content) + [releasedContent]
-        return own.contains(String(decoding: bytes, as: UTF8.self)) ? file : nil
-    }
-
-    private static func content(loading provider: String) -> String {
-        header + LoaderSetup.line(loading: provider) + "\n"
+        return bytes.starts(with: marker.utf8) && NginxDirective.all(in: bytes, of: file.path).count == 1 ? file : nil
     }
 
     func write(loading provider: String, in transaction: Transaction) throws {
-        try transaction.write(Array(Self.content(loading: provider).utf8), to: path)
+        let text =
+            "\(Self.marker) It lets every version of NGINX read key references.\n\(LoaderSetup.line(loading: provider))\n"
+        try transaction.write(Array(text.utf8), to: path)
     }
 }

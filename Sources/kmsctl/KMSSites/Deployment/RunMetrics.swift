@@ -7,7 +7,7 @@ import KMSSupport
 /// One site's result in a file for node_exporter.
 package struct RunMetrics {
     private let prefix: String
-    private let labels: String
+    private let key: String
     private let values: [Int64?]
     var state: FindingKind?
 
@@ -19,9 +19,8 @@ package struct RunMetrics {
     ]
 
     package init(_ prefix: String, key: String, isSuccess: Bool, validity: ClosedRange<Int64>?) {
-        let escapes: [Unicode.Scalar: String] = ["\\": "\\\\", "\"": "\\\"", "\n": "\\n"]
         self.prefix = prefix
-        labels = "{key=\"\(key.unicodeScalars.map { escapes[$0] ?? String($0) }.joined())\"}"
+        self.key = key
         values = [isSuccess ? 1 : 0, Timestamp.now.seconds, validity?.upperBound, validity?.lowerBound]
     }
 
@@ -33,31 +32,25 @@ package struct RunMetrics {
         {
             if let space = line.lastIndex(of: " ") { last[String(line[..<space])] = Int64(line[space...].dropFirst()) }
         }
-        var text = ""
+        var out = Exposition()
         for (prefix, sites) in Dictionary(grouping: all, by: \.prefix).sorted(by: { $0.key < $1.key }) {
             for (index, gauge) in gauges.enumerated() {
                 let name = "\(prefix)_\(gauge.name)"
-                let lines = sites.compactMap { site in
-                    (site.values[index] ?? last[name + site.labels]).map { "\(name)\(site.labels) \($0)\n" }
+                let samples = sites.compactMap { site -> (Exposition.Labels, Int64)? in
+                    let labels: Exposition.Labels = ["key": site.key]
+                    return (site.values[index] ?? last[Exposition.series(name, labels)]).map { (labels, $0) }
                 }
-                if !lines.isEmpty { text += "# HELP \(name) \(gauge.help)\n# TYPE \(name) gauge\n" + lines.joined() }
+                if !samples.isEmpty { out.add(name, .gauge, gauge.help, samples: samples) }
             }
         }
-        let states = all.compactMap { site in
-            site.state.map { "kms_site_state\(site.labels.dropLast()),state=\"\($0.name)\"} 1\n" }
+        let states = all.compactMap { site -> (Exposition.Labels, Int)? in
+            site.state.map { (["key": site.key, "state": $0.name], 1) }
         }
-        if !states.isEmpty {
-            text += "# HELP kms_site_state The state of the site.\n# TYPE kms_site_state gauge\n" + states.joined()
-        }
+        if !states.isEmpty { out.add("kms_site_state", .gauge, "The state of the site.", samples: states) }
         var fleet = FleetGauges()
         for table in fleets { fleet.add(table, at: Timestamp.now.seconds) }
-        for gauge in fleet.all where !fleets.isEmpty {
-            text += "# HELP \(gauge.name) \(gauge.help)\n# TYPE \(gauge.name) gauge\n"
-            for (state, value) in gauge.samples {
-                text += gauge.name + (state.map { "{state=\"\($0)\"}" } ?? "") + " \(value)\n"
-            }
-        }
+        if !fleets.isEmpty { fleet.write(to: &out) }
         // The directory may be writable for others, so a symbolic link is replaced and not followed.
-        try PrivateFile.replace(file, with: Array(text.utf8), mode: 0o644)
+        try PrivateFile.replace(file, with: Array(out.text.utf8), mode: 0o644)
     }
 }

@@ -14,6 +14,8 @@ struct ConfigurationSearch {
     /// The files and directories that are unreadable or too large.
     private(set) var gaps: [String] = []
     private let ignored: Set<String>
+    /// How the paths of sync's own state begin.
+    private var statePrefix: String = "//"
     private var visited: Set<[UInt64]> = []
     private var linkedDirectories: [String] = []
 
@@ -34,6 +36,7 @@ struct ConfigurationSearch {
         let home: String = Path.parent(of: nginx.configuration.paths.first ?? NginxConfiguration.defaultPath).realPath
         // An NGINX with its own prefix has its neighbors there.
         let roots = ["/etc", "/usr/local/etc"].map { nginx.searchRoot + $0 } + [Path.parent(of: home) + "/etc", home]
+        statePrefix = nginx.configuration.pidFile.realPath + ".kms"
         var budget: Int = Self.maxEntries
         for root in roots.compactMap(Path.resolved) { budget -= walk(root, limit: budget, visit) }
         linkedDirectories += folders
@@ -62,7 +65,7 @@ struct ConfigurationSearch {
                 }
                 count += 1
                 let path: String = directory == "/" ? "/" + name : "\(directory)/\(name)"
-                guard !ignored.contains(path), lstat(path, &status) == 0 else { continue }
+                guard !ignored.contains(path), !path.hasPrefix(statePrefix), lstat(path, &status) == 0 else { continue }
                 switch status.st_mode & S_IFMT {
                 case S_IFDIR: queue.append(path)
                 case S_IFLNK: follow(path, visit)
@@ -96,7 +99,8 @@ struct ConfigurationSearch {
     /// Whether the name is that of version control, documentation, a log, or a file that kmsctl has put out of use.
     private static func isRecord(_ name: String) -> Bool {
         [".git", ".hg", ".bzr", ".svn", ".etckeeper", "README"].contains(where: name.hasPrefix)
-            || name.contains(".kmsctl") || name.hasSuffix(".log") || name.contains(".log.")
+            || name.contains(".kmsctl") || name.hasSuffix(".log")
+            || name.contains(".log.")
     }
 }
 

@@ -21,7 +21,7 @@ struct SiteRules {
         if case .nothing = seen.use { return [withoutBlock()] }
         let rules: [() -> Difference?] = [
             reversion, files, certificate, key, handshake, records, store, leftovers, operation, process, fallback,
-            names, formerKey, upcoming, caOutage, partialAdoption, schedule, lateness,
+            names, formerKey, upcoming, caOutage, schedule, lateness,
         ]
         return rules.compactMap { $0() }
     }
@@ -35,6 +35,7 @@ struct SiteRules {
 
     private var syncRemedy: String { "Run `kmsctl nginx sync \(selector)`." }
     private var selector: String { "--site \(site.name.shellWord)\(seen.nginxOption)" }
+    private var siteArgument: String { site.name.shellWord + seen.nginxOption }
     private var adoption: String {
         let engine = site.entry?.hadEngineKey == true ? " --engine-keys" : ""
         return "`kmsctl nginx adopt --site \(site.title.shellWord)\(engine)\(seen.nginxOption)`"
@@ -57,14 +58,14 @@ struct SiteRules {
     }
 
     private var moveRemedy: String {
-        site.isRenewedBySync ? " `kmsctl nginx sync \(selector) --key NEW` moves the site to another key." : ""
+        site.isRenewedBySync ? " `kmsctl site rotate \(siteArgument) --key NEW` moves the site to another key." : ""
     }
 
     private var newCertificateRemedy: String {
         switch site.renewedBy {
         case .renewer(let renewer?):
             "On \(renewer.host), `kmsctl renewer run` obtains its certificate, or says why it cannot."
-        case .sync: "`kmsctl nginx sync \(selector) --force` renews it, or says why it cannot."
+        case .sync: "`kmsctl site renew \(siteArgument)` renews it, or says why it cannot."
         case .unit: "Run `kmsctl cert renew \(selector)`."
         case _ where seen.lacksRecord(of: site) && wasRenewedHere: "Run \(renewalAdoption)"
         case _ where site.followsURL:
@@ -78,7 +79,7 @@ struct SiteRules {
 
     private func reversion() -> Difference? {
         guard case .original(let file) = seen.use else { return nil }
-        let kind = site.hasCombinedFile ? "certificate" : "key"
+        let kind = site.hasCombinedFile || file == site.certificateFile ? "certificate" : "key"
         return finding(
             .reverted, .input, "NGINX's configuration names the original \(kind) file \(file) again",
             "Run \(adoption) again, or with --undo. If a template writes that line, change the template.")
@@ -87,6 +88,7 @@ struct SiteRules {
     private func withoutBlock() -> Difference {
         let removal =
             switch site.origin {
+            case .adopted where site.isRenewedBySync: "run `kmsctl site remove \(siteArgument)`"
             case .adopted(let entry): "run `kmsctl nginx remove \(entry.name.shellWord)\(seen.nginxOption)`"
             case .container: "remove it from KMS_NGINX_SITES"
             default: "delete that file"
@@ -181,6 +183,12 @@ struct SiteRules {
         switch seen.served {
         case .other where seen.hasOtherListener: return (.notServed, otherListener(cause))
         case .handshakeFailed where seen.hasOtherListener: return (.handshakeFails, otherListener(cause))
+        case .other where seen.isUnselectable:
+            return (
+                .notServed,
+                CommandFailure(
+                    .unreachable, cause, remedy: "Check `listen` and `server_name` in its block, and reload NGINX.")
+            )
         case .other, .notLoaded, .reloadRejected:
             return finding(.notServed, .unreachable, cause, "Reload NGINX, and see its error log.")
         case .handshakeFailed:
@@ -286,7 +294,11 @@ struct SiteRules {
 
     private func process() -> Difference? {
         guard case .stopped = seen.served else { return nil }
-        return (.nginxStopped, CommandFailure(.unreachable, "NGINX is not running", remedy: "Start it."))
+        return (
+            .nginxStopped,
+            CommandFailure(
+                .unreachable, "NGINX is not running", remedy: "Start it. If that fails, `nginx -t` says why.")
+        )
     }
 
     private func fallback() -> Difference? { seen.fallbackGap.map { (.fallbackBehind, $0) } }
@@ -295,7 +307,7 @@ struct SiteRules {
         guard seen.hasFormerKey else { return nil }
         let remedy =
             site.isRenewedBySync
-            ? "As the administrator, run `kmsctl key rotate \(keyName.shellWord)`. If the key was stolen, see emergencies.md."
+            ? "Run `kmsctl site rotate \(siteArgument)`. If the key was stolen, see emergencies.md."
             : "On the renewer, run `kmsctl site rotate \(keyName.shellWord)`. If the key was stolen, add --compromised --again."
         return finding(
             .formerKey, .data, "the site has returned to a replaced key, because the KMS has lost the newer one", remedy
@@ -308,47 +320,6 @@ struct SiteRules {
         if let planned = seen.renewalTime, planned > seen.now, chain.expiry > seen.now + 86_400 { return nil }
         let expiry = Timestamp(seconds: chain.expiry).rfc3339
         return finding(.overdue, .data, "the certificate is valid only until \(expiry)", newCertificateRemedy)
-    }
-
-    private func names() -> Difference? {
-        guard let covered = seen.installed?.names else { return nil }
-        var missing: [AlternativeName] = []
-        for block in seen.serverNames {
-            // A name without a domain, such as `localhost`, can have any certificate.
-            var domains = block.filter { $0.text.contains(".") }
-            // No public CA certifies a private name.
-            if !covered.contains(where: \.isPrivate) { domains.removeAll(where: \.isPrivate) }
-            let uncovered = domains.notCovered(by: covered)
-            if let name = uncovered.first, uncovered == domains {
-                let cause = "\(site.certificateFile) is not a certificate for \(name.text)"
-                return (.wrongName, CommandFailure(.data, cause, remedy: additionRemedy(uncovered, to: covered)))
-            }
-            missing += uncovered.filter(isPublicHost)
-        }
-        guard !missing.isEmpty else { return nil }
-        let cause = "\(site.certificateFile) lacks the server name \(missing.unique.text)"
-        return (.missingName, CommandFailure(.data, cause, remedy: additionRemedy(missing.unique, to: covered)))
-    }
-
-    /// Wildcards, addresses and private names are often there only for plain HTTP, or for a health check.
-    private func isPublicHost(_ name: AlternativeName) -> Bool {
-        guard site.hosts.contains(name.text), AlternativeName(address: name.text) == nil else { return false }
-        return !name.isPrivate
-    }
-
-    private func additionRemedy(_ missing: [AlternativeName], to covered: [AlternativeName]) -> String {
-        let otherwise =
-            " If the name is not this site's, or was dropped, remove it from server_name, or correct ssl_certificate."
-        switch site.renewedBy {
-        case .renewer(.some):
-            let names = (covered.prefix(1) + missing).map(\.text.shellWord).joined(separator: " ")
-            return "On the renewer, run `kmsctl site add \(names)`." + otherwise
-        case .sync:
-            let domains = (covered + missing).map { " --domain " + $0.text.shellWord }.joined()
-            return "Run `kmsctl nginx sync \(selector)\(domains)`." + otherwise
-        default:
-            return "Obtain a certificate that has the name." + otherwise
-        }
     }
 
     private func upcoming() -> Difference? {
@@ -380,14 +351,6 @@ struct SiteRules {
         return finding(.caUnreachable, .unreachable, cause, "`kmsctl doctor` shows the cause.")
     }
 
-    private func partialAdoption() -> Difference? {
-        guard seen.isPartlyAdopted else { return nil }
-        return finding(
-            .partlyAdopted, .input,
-            "NGINX cannot start if a program writes a certificate for another key to \(site.certificateFile)",
-            "Run \(adoption), which gives NGINX a copy. If a template writes that line, change it too.")
-    }
-
     private var lackOfSchedule: FindingKind { site.needsStoredChain ? .unrenewed : .unscheduled }
 
     private func schedule() -> Difference? {
@@ -407,16 +370,6 @@ struct SiteRules {
                 lackOfSchedule, .input, "\(name ?? "another server") renews it only for itself",
                 "See \"Hand over to a renewer\" in self-renewal.md. If this is that server, run \(renewalAdoption)")
         }
-    }
-}
-
-extension AlternativeName {
-    /// Whether its domain is reserved for private networks, or so common there that it is not delegated.
-    fileprivate var isPrivate: Bool {
-        let domains = [
-            ".local", ".localdomain", ".localhost", ".internal", ".home.arpa", ".lan", ".home", ".corp", ".intranet",
-        ]
-        return domains.contains(where: text.hasSuffix)
     }
 }
 

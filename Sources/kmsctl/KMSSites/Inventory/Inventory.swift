@@ -18,6 +18,7 @@ package struct Inventory {
     /// Whether an adoption has connected this machine, so that it belongs to a group even without a site.
     var hasServerFile: Bool { connection != nil }
     let isAdoptedWithoutModule: Bool
+    let format: Int
     /// Each `ssl_certificate_key` line, with the names of the blocks that use it.
     private(set) var keyLines: [SiteList.Edit.Line: (directive: NginxDirective, names: [String])] = [:]
     private var files: Set<String> = []
@@ -28,6 +29,7 @@ package struct Inventory {
     init(_ nginx: LocalNginx, _ list: SiteList) throws {
         self.nginx = nginx
         connection = list.connection
+        format = list.format
         isAdoptedWithoutModule = list.isWithoutModule == true
         uses = CertificateUses(nginx.configuration)
         for block in uses.sites.map({ nginx.configuration.blocks[$0.block] }) {

@@ -23,7 +23,7 @@ struct SiteList: Codable {
         let source: String
         /// The SHA-256 of the source, if that has a private key.
         let digest: String?
-        /// The SHA-256 of a certificate's source when kmsctl last took its chain. Earlier releases did not record it.
+        /// The SHA-256 of a certificate's source when kmsctl last took its chain.
         var certificateDigest: String?
 
         struct Line: Hashable {
@@ -87,7 +87,8 @@ struct SiteList: Codable {
         var host: String?
     }
 
-    private var format: Int = 1
+    /// `SiteUpgrade` raises it.
+    var format: Int = Self.currentFormat
     var sites: [Entry] = []
     var editedFiles: [String] = []
     var connection: Connection?
@@ -107,18 +108,22 @@ struct SiteList: Codable {
         chainURL.map { "\($0)/\(PercentCoding.encode(name.utf8)).crt" }
     }
 
+    static var currentFormat: Int { 2 }
+
     static func path(_ nginx: LocalNginx) -> String { nginx.file("sites.json") }
 
     init(_ nginx: LocalNginx) throws {
         let path = Self.path(nginx)
         guard PrivateFile.exists(path) else { return }
         let bytes = try InputFile.read(path, what: "the list of sites", limit: 256 << 20).bytes
-        guard let list = try? JSONDecoder().decode(Self.self, from: Data(bytes)), list.format == format else {
+        guard let list = try? JSONDecoder().decode(Self.self, from: Data(bytes)), (1...format).contains(list.format)
+        else {
             throw CommandFailure(
                 .input, "\(path) is damaged, or was written by a newer kmsctl",
                 remedy: "Restore it from a backup, or upgrade kmsctl. Otherwise delete it, and adopt the sites again.")
         }
         self = list
+        if format < Self.currentFormat { SiteUpgrade.fillIn(&self, nginx) }
     }
 
     func save(_ nginx: LocalNginx, in transaction: Transaction) throws {

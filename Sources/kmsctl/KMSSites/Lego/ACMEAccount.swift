@@ -24,8 +24,8 @@ package struct ACMEAccount {
     /// - Parameter path: a JWK, as certbot writes it, or PEM, as acme.sh does.
     init(keyFile path: String) throws {
         let context = try ToolContext.get()
-        var bytes = try InputFile.read(path, what: "the ACME account key").bytes
-        let text = PlainText.utf8(Secret(copying: &bytes))
+        var file = try InputFile.read(path, what: "the ACME account key")
+        let text = file.takeContent()
         guard let key = try? Self.key(in: text, context), let id = try Self.thumbprint(of: key) else {
             throw CommandFailure(
                 .input, "\(path) is not an unencrypted RSA, P-256 or P-384 key in JWK or PEM format",

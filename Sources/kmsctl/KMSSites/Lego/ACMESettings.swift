@@ -77,7 +77,10 @@ package struct ACMESettings {
     var identity: [String] {
         let variables = options.environment.variables.filter { configuredVariables[$0.key] != nil }
         return options.words + variables.map { "\($0.key)=\($0.value)" }.sorted()
-            + [options.importedAccount, options.preferredProfile, user?.identity, challengePort?.description].map {
+            + [
+                options.importedAccount, options.preferredProfile, user.map { _ in "\(LegoUser.name) false" },
+                challengePort?.description,
+            ].map {
                 $0 ?? ""
             }
     }

@@ -32,7 +32,7 @@ final class LegoLog {
         /// The time in Let's Encrypt's "retry after 2030-01-02 03:04:05 UTC". lego 4.9 does not show `Retry-After`.
         var retryTime: Int64? {
             guard let time = detail.text(after: "retry after ")?.prefix(19) else { return nil }
-            return Timestamp(utc: time.replacing(" ", with: "T") + "Z")?.seconds
+            return Timestamp(iso8601: time.replacing(" ", with: "T") + "Z")?.seconds
         }
     }
 

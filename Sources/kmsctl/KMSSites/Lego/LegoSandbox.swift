@@ -12,7 +12,7 @@ package final class LegoSandbox {
     private let original: String
     private let root: String
     /// The locked folder. The lock shows that the sandbox is in use.
-    private let lock: CInt
+    private let lock: FileLock
     private var fileCount: Int = 0
 
     package var directory: String { root + "/work" }
@@ -32,16 +32,15 @@ package final class LegoSandbox {
         self.user = user
         self.original = original
         self.root = root
-        lock = open(root, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard lock >= 0, flock(lock, LOCK_EX) == 0 else { throw PrivateFile.failure(root) }
+        guard let lock = FileLock(folder: root), lock.take(waiting: true) == .taken else {
+            throw PrivateFile.failure(root)
+        }
+        self.lock = lock
         try PrivateFile.replace(root + Self.marker, with: [], mode: 0o600)
         try give(original, as: directory)
     }
 
-    deinit {
-        Self.remove(root)
-        close(lock)
-    }
+    deinit { Self.remove(root) }
 
     private static func remove(_ folder: String) {
         // Unlike FileManager, rm follows no link that replaces a directory meanwhile.
@@ -52,13 +51,11 @@ package final class LegoSandbox {
     private static func removeAbandoned() {
         for name in (try? GivenFile.names(inFolder: "/tmp")) ?? [] where name.hasPrefix(prefix) {
             let folder = "/tmp/" + name
-            let descriptor = open(folder, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
-            guard descriptor >= 0 else { continue }
-            defer { close(descriptor) }
             var status = stat()
-            guard fstat(descriptor, &status) == 0, status.st_uid == geteuid(), PrivateFile.exists(folder + marker)
+            guard let lock = FileLock(folder: folder, followsLink: false), fstat(lock.descriptor, &status) == 0,
+                status.st_uid == geteuid(), PrivateFile.exists(folder + marker), lock.take() == .taken
             else { continue }
-            if flock(descriptor, LOCK_EX | LOCK_NB) == 0 { remove(folder) }
+            lock.holding { remove(folder) }
         }
     }
 

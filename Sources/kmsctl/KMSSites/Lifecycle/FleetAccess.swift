@@ -98,7 +98,7 @@ package final class FleetAccess {
             throw CommandFailure(
                 .notFound, "kmsctl stores no certificates in this KMS, so only the web server knows the site",
                 remedy:
-                    "For a new key, run `kmsctl key generate NEW --type ec`, and on the web server `kmsctl nginx sync --site \(name.shellWord) --key NEW`."
+                    "Run this command as root on the web server. For a new key, add --key NEW."
             )
         }
         throw CommandFailure(.notFound, "there is no site \"\(name)\"", remedy: "See `kmsctl site list`.")

@@ -15,11 +15,6 @@ package enum LocalSync {
     /// - Returns: whether a handshake has shown that this machine serves the site's stored chain.
     @discardableResult
     package static func run(key: String?, group: String?, _ kms: Connect, _ options: ConnectionOptions) -> Bool {
-        var module = options
-        module.apiKeyFile = nil
-        module.endpoint = nil
-        module.caFile = nil
-        module.slot = nil
         do {
             guard geteuid() == 0, let nginx = try LocalNginx.ifReadable() else { return false }
             let inventory = try Inventory(nginx)
@@ -29,7 +24,8 @@ package enum LocalSync {
             let servers = try GroupServers(ofGroup: group, kms())
             guard servers.includesThisMachine || !servers.hasReports else { return false }
             let outcomes = try nginx.whileLocked { nginx in
-                let observer = try Observer(SiteHost(nginx, module))
+                let observer = try Observer(SiteHost(nginx, options.withoutOverrides))
+                SiteUpgrade.run(observer)
                 let own = observer.inventory.sites.filter { $0.isManaged && $0.key == key }
                 let sync = SiteSync(observer, options: .deployment)
                 defer { sync.failure.map(warn) }
@@ -60,5 +56,14 @@ extension FleetAccess {
     @discardableResult
     package func syncThisMachine(for site: StoredSite) -> Bool {
         mayServeSites && LocalSync.run(key: site.key, group: site.groupID, kms, options)
+    }
+}
+
+extension ConnectionOptions {
+    /// Without the command's own KMS and credential, so that the module's settings apply.
+    var withoutOverrides: ConnectionOptions {
+        var module = self
+        (module.apiKeyFile, module.endpoint, module.caFile, module.slot) = (nil, nil, nil, nil)
+        return module
     }
 }

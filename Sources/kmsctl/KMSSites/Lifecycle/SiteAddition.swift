@@ -32,7 +32,15 @@ package struct SiteAddition {
         package let isChanged: Bool
         /// The CSR for a CA without ACME.
         package var request: String?
-        package var isServedHere: Bool = false
+        package var isServedHere: Bool
+
+        package init(
+            key: String, chain: CertificateChain, isChanged: Bool, request: String? = nil, isServedHere: Bool = false
+        ) {
+            (self.key, self.chain, self.isChanged, self.request, self.isServedHere) = (
+                key, chain, isChanged, request, isServedHere
+            )
+        }
     }
 
     private let options: Options
@@ -202,7 +210,7 @@ package struct SiteAddition {
         let isHandover = isStoredAsManual && (options.source == .http || options.source == .dns)
         if let site, record.renewal == .server, !isHandover {
             throw site.renewedByServer(
-                "To add a name, run `kmsctl cert renew --site \(site.title.shellWord)` there, with a --domain for each name."
+                "Run this command as root on that server."
             )
         }
         if let profile = options.profile {

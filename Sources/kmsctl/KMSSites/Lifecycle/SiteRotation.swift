@@ -23,7 +23,8 @@ package final class SiteRotation {
     package init(_ site: StoredSite, _ fleet: FleetAccess, _ wait: SiteWait) throws {
         if site.record?.renewal == .server {
             throw site.renewedByServer(
-                "Run `kmsctl key rotate \(site.key.shellWord)`; its next sync orders the certificate.")
+                "Run this command there, or here `kmsctl key rotate \(site.key.shellWord)`; its next sync then orders the certificate."
+            )
         }
         guard !site.chain.isPlaceholder else {
             throw CommandFailure(

@@ -62,8 +62,8 @@ package struct RenewalAdvice {
     /// Returns nil for an invalid response.
     package static func window(in body: [UInt8]) -> ClosedRange<Int64>? {
         guard let window = try? JSONDecoder().decode(Information.self, from: Data(body)).suggestedWindow,
-            let start = Timestamp(inAnyZone: window.start)?.seconds,
-            let end = Timestamp(inAnyZone: window.end)?.seconds, start < end
+            let start = Timestamp(iso8601: window.start)?.seconds,
+            let end = Timestamp(iso8601: window.end)?.seconds, start < end
         else { return nil }
         return start...end
     }

@@ -102,8 +102,8 @@ package struct RenewalJob {
         if names.isEmpty { names = record.lastResult?.names ?? [] }
         let digest = try RenewalState.digest(acme.identity + names.sorted() + [keyRule?.choice.rawValue ?? ""])
         var result = RenewalResult(settings: digest, names: names)
-        if let recorded = record.lastResult, recorded.settings == digest { result = recorded }
-        if let message = record.releasedFailure { result.fail(CommandFailure(.issuance, message), at: .order) }
+        if let recorded = record.lastResult, recorded.settings ?? digest == digest { result = recorded }
+        result.settings = digest
         return result
     }
 

@@ -13,12 +13,11 @@ struct RenewalResult: Codable, Equatable {
     struct Failure: Codable, Equatable {
         let message: String
         let remedy: String?
-        /// Released versions recorded only tests, without this member.
-        fileprivate(set) var step: Step?
+        let step: Step
     }
 
-    /// The digest of those names and settings.
-    let settings: String
+    /// The digest of those names and settings. Without it, the result applies to any.
+    var settings: String?
     let names: [String]?
     /// Whether each name has passed a challenge in one order, and no order has failed since.
     private(set) var isProven: Bool = false
@@ -34,12 +33,12 @@ struct RenewalResult: Codable, Equatable {
     var waitingSince: Int64?
     var backoff: OrderBackoff = OrderBackoff()
 
-    init(settings: String, names: [String]) {
+    init(settings: String?, names: [String]?) {
         self.settings = settings
         self.names = names
     }
 
-    var failedStep: Step? { failure.map { $0.step ?? .test } }
+    var failedStep: Step? { failure?.step }
     var needsTest: Bool { !isProven && isUnprovable != true }
 
     mutating func fail(_ cause: CommandFailure, at step: Step) {

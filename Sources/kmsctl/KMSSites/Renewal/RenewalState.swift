@@ -39,19 +39,16 @@ package struct RenewalState {
         var heldUntil: Int64?
         var checked: Check?
         /// Read it by `RenewalJob.lastResult`, which knows whether it still applies.
-        var lastResult: RenewalResult? { didSet { releasedFailure = nil } }
-        /// Why the last order of a released version failed.
-        private(set) var releasedFailure: String?
+        var lastResult: RenewalResult?
         var failedRetirement: FailedRetirement?
 
         private enum CodingKeys: String, CodingKey {
             case certificate, server, suggestedTime, settings, lastOrder, advisedOrders, backoff, waitingSince
             case heldUntil, checked, failedRetirement
             case lastResult = "proof"
-            case releasedFailure = "lastFailure"
         }
 
-        var hasFailure: Bool { lastResult?.failure != nil || releasedFailure != nil }
+        var hasFailure: Bool { lastResult?.failure != nil }
 
         /// When a chain is due, by the CA's last advice or else by its lifetime.
         func renewalTime(of chain: CertificateChain, now: Int64) -> Int64 {
@@ -109,7 +106,7 @@ package struct RenewalState {
 
     /// A damaged record must not stop renewals, so it is ignored.
     func read() -> Record {
-        (try? JSONDecoder().decode(Record.self, from: Data(GivenFile(path: recordFile).bytes))) ?? Record()
+        (try? Record(stored: Data(GivenFile(path: recordFile).bytes))) ?? Record()
     }
 
     func write(_ record: Record) throws {

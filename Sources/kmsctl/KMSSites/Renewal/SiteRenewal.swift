@@ -20,7 +20,7 @@ package struct SiteRenewal: Codable, Equatable {
     /// The variables with which the adoption reached the CA.
     let variables: [String: String]
     let stateDirectory: String
-    /// False with `--no-timer`; nil if the release that adopted the site did not record it.
+    /// False with `--no-timer`.
     var usesTimer: Bool?
     var inherited: Inherited? = nil
 

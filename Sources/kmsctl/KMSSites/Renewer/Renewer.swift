@@ -24,7 +24,6 @@ package final class Renewer {
     /// How the renewer reaches the KMS; nil if its session was given to it.
     private(set) var slot: Configuration.Slot?
     private let siteVariables: SiteVariables = SiteVariables(of: .renewer)
-    private lazy var user: LegoUser? = LegoUser(mayFallBack: settings.confinesLego != true)
     private lazy var hasAccount: Bool = folder.hasAccount(settings.account)
 
     /// How long an order waits for reports, in seconds. A false one must not stop renewals.
@@ -96,7 +95,7 @@ package final class Renewer {
             server: server(of: record), challenge: usesHTTP ? ["--http", "--http.webroot", folder.webroot] : [])
         if usesHTTP { acme.options = acme.options.withoutDNS }
         if let record { acme.request(record.preferences) }
-        acme.user = user
+        acme.user = try LegoUser.ifRoot()
         var job = RenewalJob(
             key: key, store: ChainStore(file: nil), acme: acme, state: try state(ofKey: key), rules: rules,
             connect: session.get)
@@ -175,7 +174,7 @@ extension RenewerSettings {
     func checkCA(in folder: RenewerFolder, inherited: [String: String], optionsFile: String) throws -> CAOutage? {
         let shared = try SiteVariables(of: .renewer).variables(ofSite: "", hosts: [])
         var acme = try acme(in: folder, variables: shared, inherited: inherited, server: acmeServer)
-        acme.user = LegoUser(mayFallBack: false)
+        acme.user = try LegoUser.ifRoot()
         return try RenewalCheck.test(acme.lego, optionsFile: optionsFile)
     }
 }

@@ -29,12 +29,10 @@ package struct RenewerSettings: Codable, Equatable {
     /// Without reports, the seconds after which every web server has synced; nil for the default.
     var syncWait: Int64?
     var importedKeys: ImportedKeyPolicy?
-    /// Whether lego never runs as root. It is nil until the first setup by a version that has a user for lego.
-    var confinesLego: Bool?
     /// Whether the setup has enabled the timer. Otherwise cron may do its job.
     var usesTimer: Bool?
 
-    var keyPolicy: ImportedKeyPolicy { importedKeys ?? ImportedKeyPolicy(.undecided) }
+    var keyPolicy: ImportedKeyPolicy { importedKeys ?? ImportedKeyPolicy(.keep) }
 }
 
 /// One group's directory on the renewer's machine. It has the settings, the API key, the accounts and the renewals' state.

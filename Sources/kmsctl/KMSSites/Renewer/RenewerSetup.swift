@@ -75,6 +75,7 @@ package struct RenewerSetup {
             )
         }
         if options.usesTimer { try RenewerTimer.checkAvailable(state: state, variables: settings.variables) }
+        try LegoUser.createIfMissing()
         let outage = try settings.checkCA(
             in: folder, inherited: ProcessInfo.processInfo.environment, optionsFile: "this command's environment")
         if let outage { throw outage.cause }
@@ -94,7 +95,7 @@ package struct RenewerSetup {
             _ = try renewer.session.get()
             changes.append(try entry.publish(record(for: settings)))
             if options.usesTimer {
-                changes += [try LegoUser.create(), try RenewerTimer.enable(), try StatusTimer.enable()]
+                changes += [try RenewerTimer.enable(), try StatusTimer.enable()]
             }
             try noteConsequences(of: settings, after: old)
             return Result(
@@ -130,7 +131,7 @@ package struct RenewerSetup {
             variables: variables.filter { !$0.value.isEmpty },
             account: old?.account ?? found?.record?.thumbprint ?? "", formerAccounts: old?.formerAccounts ?? [],
             accountTime: old?.accountTime, syncWait: options.syncWait ?? old?.syncWait,
-            importedKeys: try keyPolicy(options, after: old), confinesLego: true, usesTimer: options.usesTimer)
+            importedKeys: try keyPolicy(options, after: old), usesTimer: options.usesTimer)
     }
 
     /// A new machine takes the policy from the KMS, so that it replaces no key that the old one kept.
@@ -155,9 +156,6 @@ package struct RenewerSetup {
 
     /// Names what a repeat does not change, or changes although the operator may not expect it.
     private func noteConsequences(of new: RenewerSettings, after old: RenewerSettings?) throws {
-        if new.keyPolicy.general == .undecided {
-            Output.note("warning: \(ImportedKeyRule.lackOfDecision(group: group).sentence)")
-        }
         guard let old else { return }
         let dropped = try LegoOptions(old.legoOptions, variables: [:]).dropped(
             in: LegoOptions(new.legoOptions, variables: [:]))

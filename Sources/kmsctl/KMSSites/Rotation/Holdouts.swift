@@ -22,7 +22,7 @@ package struct Holdouts: Equatable {
         let silent = behind.filter { $0.standing == .silent }.map { group.title(of: $0.server, host: $0.host) }
         let restored = reports.servers.filter { $0.role == .server && $0.predates_restore == true }.map(\.name)
         unheard = (silent + group.unknown + restored).unique
-        if reports.isIncomplete { unheard.append("those with an older kmsctl") }
+        if reports.isIncomplete { unheard.append("those whose reports this login cannot read") }
         otherUsers =
             reports.servers.filter { $0.mayUse(oneOf: digests) }.map { group.title(of: $0.name, host: $0.host) }.unique
     }

@@ -26,7 +26,7 @@ struct ImportedKeyRule {
             let isCertified = current.map {
                 $0.isFor(key) && names.notCovered(by: $0.names).isEmpty && rules.trusts($0)
             }
-            guard choice == .undecided || hasFallback || isCertified == true else {
+            guard hasFallback || isCertified == true else {
                 throw CommandFailure(
                     .refused,
                     "a fallback needs the imported key \"\(name)\", which has no certificate for these names that this machine trusts",
@@ -47,21 +47,12 @@ struct ImportedKeyRule {
 
     /// Why an imported key stays although the administrator has not chosen that.
     func reasonToKeep(_ name: String, record: SiteRecord?, _ kms: any KeyManager) throws -> CommandFailure? {
-        if choice == .undecided { return Self.lackOfDecision(group: group) }
         guard choice == .automatic else { return nil }
         let isReported = try kms.servings(ofKey: name)?.contains { $0.site.hasFallback == true }
         guard hasFallback || isReported == true || record?.hasFallback == true else { return nil }
         return CommandFailure(
             .refused, "the renewer keeps the imported key \"\(name)\", because a fallback KMS would lack a new one",
             remedy: "Decide with `\(command(for: name)) keep`, or with replace.")
-    }
-
-    static func lackOfDecision(group: String) -> CommandFailure {
-        CommandFailure(
-            .refused, "the renewer certifies imported keys, so a stolen key file or server file gets new certificates",
-            remedy:
-                "Run `kmsctl renewer setup --group \(group.shellWord) --imported-keys replace`. For pinned keys, choose keep."
-        )
     }
 
     func replace(key name: String, _ kms: any KeyManager) throws -> Sobject {

@@ -21,7 +21,7 @@ package struct RotationFacts {
     package struct Reports {
         let servers: [FleetTable.Server]
         let servings: [FleetTable.Serving]
-        /// Whether a cluster hides all reports, because some servers cannot send one yet.
+        /// Whether a cluster has reports that this login cannot read.
         var isIncomplete: Bool = false
     }
 

@@ -66,8 +66,6 @@ package struct Observation {
     var strayKeyFile: String?
     /// Whether the site had a `server` block, and no block has its names now.
     var hasLostClients: Bool = false
-    /// Whether NGINX reads the certificate from a file that other programs can replace.
-    var isPartlyAdopted: Bool = false
     var hasSiteList: Bool = true
     var original: Original = .unchanged
     /// What a command needs to select this NGINX.

@@ -102,9 +102,7 @@ extension Observer {
         }
         site.renewedBy = RenewedBy(local: site.renewedBy, record: record, renewer: renewer)
         guard let renewer, record.usesHTTPChallenge else { return }
-        seen.challengeGap = challenge.gap(for: chain.siteNames, of: renewer)
-        guard seen.challengeGap == nil, depth == .full else { return }
-        seen.challengeGap = challengeTest.gap(for: chain.siteNames, of: renewer)
+        seen.challengeGap = challengeTest.gap(for: chain.siteNames, of: renewer, asksNginx: depth == .full)
     }
 
     private func publishedChain(of site: Site) -> Observation.Stored {

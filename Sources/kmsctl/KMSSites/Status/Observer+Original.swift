@@ -40,7 +40,7 @@ extension Observer {
         let newestKey = site.hasCombinedFile ? seen.keys?.newest : nil
         let hasCurrentKey = [seen.installed?.publicKeyInfo, newestKey].contains(chain.publicKeyInfo)
         guard hasCurrentKey || (isAdoptedKey && seen.installed == nil) else {
-            let isNewer = edit.certificateDigest != nil && seen.installed.map(chain.supersedes) == true
+            let isNewer = seen.installed.map(chain.supersedes) == true
             guard !isAdoptedKey || isNewer else { return .unchanged }
             // The client that wrote it now renews it for that program.
             if site.renewedBy.hasTakenOver, !originalUsers.users(of: file).isEmpty { return .unchanged }
@@ -49,9 +49,6 @@ extension Observer {
             return .otherKey(file: file, isComplete: hasOwnNames && hasKeyFile)
         }
         guard chain.der != seen.installed?.der, !isOutdated(chain, of: site, seen) else { return .unchanged }
-        if let installed = seen.installed, edit.certificateDigest == nil, !chain.supersedes(installed) {
-            return .unchanged
-        }
         let replacement = Replacement(of: seen.installed, by: chain, rules: host.rules)
         guard seen.installed != nil, let problem = replacement.flaw ?? replacement.downgrade else {
             return .new(chain, file: file)

@@ -54,7 +54,6 @@ package final class Observer {
         seen.attempts = record[site]
         seen.use = use(of: site)
         seen.strayKeyFile = strayKeyFile(of: site)
-        seen.isPartlyAdopted = site.entry != nil && !host.nginx.owns(site.certificateFile)
         seen.nginxOption = nginxOption
         if hasCredentialFile { seen.credentialFile = ModuleSettings.keyFile }
         seen.hasSiteList = hasSiteList
@@ -151,6 +150,7 @@ package final class Observer {
         guard site.isManaged else { return .ownFiles }
         let uses = inventory.uses
         let edits = site.entry?.edits ?? []
+        if site.entry != nil, !host.nginx.owns(site.certificateFile) { return .original(site.certificateFile) }
         // Any use of the old certificate file would miss the renewals. Otherwise only the site's own keys matter.
         let keys = Set([site.keyFile] + edits.filter(\.isOfKey).map(\.source.realPath))
         for edit in edits where site.hasCombinedFile && !edit.isOfKey && uses.contains(edit.source) {
@@ -294,8 +294,7 @@ package final class Observer {
         }
         // Unless the adoption has recorded the timer, cron may run sync instead.
         let needsTimer = site.isRenewedBySync || (site.needsStoredChain && site.entry?.usesTimer == true)
-        let mayUseCron = site.isRenewedBySync ? site.renewal?.usesTimer == nil : !needsTimer
-        if timers.isRunning(SyncTimer.name) || (hasRunLately && mayUseCron) { return .running }
+        if timers.isRunning(SyncTimer.name) || (hasRunLately && !needsTimer) { return .running }
         return needsTimer ? .stopped(timer: SyncTimer.name) : .doubtful(Timers.remedy(for: SyncTimer.name))
     }
 }

@@ -49,7 +49,9 @@ package struct SiteStatus {
     private mutating func add(_ attempt: SyncState.Failure) {
         var cause = CommandFailure(attempt.code, attempt.message, remedy: attempt.remedy)
         guard isBroken, let problem else { return differences.insert((.stepFailed, cause), at: 0) }
-        cause.message = "\(problem.message); sync could not repair that: \(cause.message)"
+        let isRepetition = cause.message.hasSuffix(problem.message)
+        cause.message =
+            isRepetition ? problem.message : "\(problem.message); sync could not repair that: \(cause.message)"
         differences[0].problem = cause
     }
 

@@ -15,8 +15,6 @@ package enum SiteStep: String, Codable {
     case deployOriginal = "deploy-original"
     /// Writes the key reference for the installed chain again, and reloads NGINX.
     case redeploy
-    /// Points both certificate lines at a file with the stored chain.
-    case follow
     /// Writes the key reference for the operator's certificate, and reloads NGINX.
     case writeReference = "write-reference"
 
@@ -28,7 +26,6 @@ package enum SiteStep: String, Codable {
         case .deploy: "deploy the stored chain"
         case .deployOriginal: "deploy the certificate in the original file"
         case .redeploy: "deploy the installed chain again"
-        case .follow: "point both certificate lines at a file with the stored chain"
         case .writeReference: "write and load the key reference"
         }
     }
@@ -127,9 +124,6 @@ extension Observation {
     /// The step for a site whose key reference has a file of its own.
     private var referenceStep: SiteStep? {
         guard let installed else { return nil }
-        if let chain = storedChain, !isRevoked(chain), !chain.isPlaceholder, isSuccessor(chain, of: installed) {
-            return .follow
-        }
         guard canSign(for: installed) else { return nil }
         // Only the KMS knows whether it has the certificate's key.
         if case .keyMismatch? = defect, keys == nil { return nil }

@@ -7,7 +7,7 @@ import KMSModel
 import KMSNginx
 import OpenSSLCrypto
 
-/// `kmsctl nginx sync --site NAME --key NEW`: moves an adopted site to a key with another name.
+/// `kmsctl site rotate NAME --key NEW`: moves an adopted site to a key with another name.
 ///
 /// The site's file changes only when the new key has a certificate. Until then, NGINX serves and starts with the old one.
 struct KeyMove {

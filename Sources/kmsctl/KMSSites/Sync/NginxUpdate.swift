@@ -33,7 +33,6 @@ final class NginxUpdate {
         }
         try nginx.excludingAgents { deploy(statuses.compactMap(job)) }
         try recordOriginals(byStep[.deployOriginal] ?? [])
-        if let following = byStep[.follow] { try follow(following) }
         if !referenced.isEmpty {
             attempt(referenced.map(\.site)) {
                 try nginx.excludingAgents { try Transaction(nginx.server).testAndReload(nginx) }
@@ -140,41 +139,6 @@ final class NginxUpdate {
         // Only a lone certificate decides on the version. Another one may still need the old reference.
         guard site.store != nil || PrivateFile.isMissingOrEmpty(site.keyFile) else { throw CommandFailure.keyMismatch }
         try Transaction(nginx.server).write(Array(reference.utf8), to: site.keyFile)
-    }
-
-    /// The operator's certificate file stays as it is, and `--undo` returns to it.
-    private func follow(_ statuses: [SiteStatus]) throws {
-        var list = try SiteList(nginx)
-        var files = SiteFiles(nginx, list)
-        let positions = Dictionary(zip(list.sites.map(\.name), 0...)) { first, _ in first }
-        let ordinals = nginx.configuration.serverOrdinals
-        var servers: Set<Int> = []
-        let ready = statuses.filter { status in
-            attempt([status.site]) {
-                guard let index = positions[status.site.name],
-                    let job = job(
-                        for: status.site, file: nginx.file(list.sites[index].combinedFile), store: status.site.store)
-                else { return }
-                let content = try job.deployment.newContent(job.slot.kms(), replacing: status.observation.installed)
-                let blocks = observer.inventory.uses.sites(using: status.site.certificateFile)
-                try files.combine(status.site, &list.sites[index], in: blocks, content: content)
-                servers.formUnion(blocks.compactMap { ordinals[$0.block] })
-            }
-        }
-        guard !ready.isEmpty else { return }
-        list.editedFiles = (list.editedFiles + files.editor.files.map(\.realPath)).unique
-        attempt(ready.map(\.site)) {
-            var handshakes = SiteHandshakes(nginx, blocks: servers)
-            try Transaction.run(nginx) { transaction in
-                try list.save(nginx, in: transaction)
-                for (path, content) in files.contents { try transaction.write(content, to: path) }
-                try files.editor.apply(in: transaction)
-                try transaction.testAndReload(nginx)
-                try handshakes.verify(nginx)
-            }
-            // An unfinished deployment of these files is over now.
-            for (path, _) in files.contents { _ = try PrivateFile.remove(Transaction.backup(of: path)) }
-        }
     }
 }
 

@@ -14,7 +14,7 @@ extension Observer {
         }
         let turns = UInt(max(0, candidates.count - 1) / Self.routineChecks + 1)
         let byUrgency = Dictionary(grouping: candidates.enumerated()) { position, index in
-            UInt(position) % turns == record.turn % turns || results[index].status.isUrgent
+            UInt(position) % turns == (record.turn ?? 0) % turns || results[index].status.isUrgent
         }
         for group in [byUrgency[true], byUrgency[false]] {
             for (_, index) in group ?? [] { results[index] = (status(of: sites[index], .full), .full) }

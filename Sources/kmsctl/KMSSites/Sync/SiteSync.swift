@@ -344,7 +344,7 @@ package final class SiteSync {
         for outcome in outcomes { observer.record.remember(outcome.status, outcome.depth) }
         let lastFile = observer.record.metricsFile.flatMap { PrivateFile.exists($0) ? $0 : nil }
         observer.record.metricsFile = options.metricsFile.map(Target.absolute) ?? lastFile
-        if !options.checksAll { (observer.record.lastRun, observer.record.turn) = (now, observer.record.turn &+ 1) }
+        if !options.checksAll { (observer.record.lastRun, observer.record.turn) = (now, (observer.record.turn ?? 0) &+ 1) }
         let inventory = observer.inventory
         let isInGroup = inventory.hasServerFile || inventory.sites.contains(where: \.isManaged)
         try observer.record.save(isInGroup ? inventory.sites.filter(\.usesKMS) : [], observer.host.nginx)

@@ -28,7 +28,8 @@ struct SyncState: Codable {
         /// How a handshake selects the site, for when the configuration no longer shows that.
         var target: TLSProbe?
         // For the metrics of a run that leaves this site out.
-        var state: FindingKind?
+        /// A `FindingKind`. As text, one that another release has written does not spoil the file.
+        var state: String?
         var hasRenewalFailed: Bool = false
         var hasDeploymentFailed: Bool = false
         var servedValidity: ClosedRange<Int64>?
@@ -37,7 +38,7 @@ struct SyncState: Codable {
 
     private var sites: [String: Entry] = [:]
     /// The number of runs, which decides whose turn it is.
-    var turn: UInt = 0
+    var turn: UInt?
     var metricsFile: String?
     /// When a run last covered all sites.
     var lastRun: Int64?
@@ -72,8 +73,8 @@ struct SyncState: Codable {
         let seen = status.observation
         var entry = self[status.site]
         // A quick check cannot see that this has ended.
-        let isUnseen = entry.state == .keyRotated && seen.keys == nil
-        if depth == .full || !isUnseen { entry.state = status.state }
+        let isUnseen = entry.state == FindingKind.keyRotated.rawValue && seen.keys == nil
+        if depth == .full || !isUnseen { entry.state = status.state.rawValue }
         if depth == .full { entry.certificate = seen.installed?.fingerprint }
         entry.keyExpiry = seen.keyExpiry
         entry.target = status.isUnused && !seen.hasSigned ? nil : seen.target
@@ -106,7 +107,7 @@ struct SyncState: Codable {
         var deployment = RunMetrics(
             "kms_deploy", key: site.name, isSuccess: !entry.hasDeploymentFailed && starts != false,
             validity: entry.servedValidity)
-        deployment.state = entry.state
+        deployment.state = entry.state.flatMap(FindingKind.init)
         let renewal = RunMetrics(
             "kms_renewal", key: site.name, isSuccess: !entry.hasRenewalFailed, validity: entry.storedValidity)
         return site.isRenewedBySync ? [deployment, renewal] : [deployment]

@@ -139,9 +139,10 @@ struct OtherACMEClient {
 
     /// The lines of a client's file or script. A file that cannot be read has none.
     static func lines(of file: String) -> [String] {
-        guard owner(of: file) != nil, let bytes = try? GivenFile(path: file).bytes else { return [] }
-        let text = String(decoding: (try? GivenText.utf8(bytes)) ?? bytes, as: UTF8.self)
-        return text.split(whereSeparator: \.isNewline).map { String($0.drop(while: \.isWhitespace)) }
+        guard owner(of: file) != nil, var given = try? GivenFile(path: file) else { return [] }
+        return given.takeContent().text.split(whereSeparator: \.isNewline).map {
+            String($0.drop(while: \.isWhitespace))
+        }
     }
 
     /// certbot and acme.sh write `name = value` lines, with optional quotes.

@@ -88,8 +88,7 @@ extension RenewalPlanner {
         let option = "`kmsctl renewer setup --imported-keys`"
         switch renewer.keyPolicy.choice(forKey: site?.key ?? "") {
         case .keep: return "Its renewals keep the key."
-        case .undecided,
-            .automatic where stored.hasFallback:
+        case .automatic where stored.hasFallback:
             return "Warning: its renewals keep an imported key, until the administrator decides with \(option)."
         case .automatic, .replace:
             return

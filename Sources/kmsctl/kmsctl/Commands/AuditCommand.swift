@@ -139,11 +139,6 @@ struct AuditCommand: ParsableCommand {
         var filter = AuditFilter()
         if noRoutine {
             try client.requireKmsd(for: "--no-routine", remedy: "Omit it, and select entries with --action.")
-            guard try AuditPages.canOmitRoutine(client) else {
-                throw CommandFailure(
-                    .refused, "\(client.node) cannot omit routine entries",
-                    remedy: "Omit --no-routine. It needs kmsd 0.2.0 or newer.")
-            }
         }
         filter.add("include_routine", noRoutine ? "false" : nil)
         let ids = try object.map { try objectIDs($0, client) }

@@ -55,7 +55,7 @@ extension GroupCommand {
                 let members = try approvers.map { try client.approver($0) }
                 request.approvalPolicy = .set(.quorum(required: required ?? members.count, members: members))
             } else if noApproval {
-                request.approvalPolicy = .remove(asWord: try client.isKmsd())
+                request.approvalPolicy = .remove
             }
             let group = try client.send(
                 .patch, "/sys/v1/groups/\(AdminClient.escaped(id))", body: request, doing: "changing group \"\(name)\"",

@@ -103,8 +103,7 @@ struct KeyImport: ParsableCommand {
         let made = try client.create(
             request, with: try client.request(object.request(second, name: certificateName), group: object.group))
         object.noteDuplicateID(of: made.key, in: client)
-        KeyFileInput.noteOthers(than: chain.der, in: content, file)
-        let hasMore = content.privateKeys.count > 1 || content.certificates.count > 1
+        let hasMore = KeyFileInput.noteOthers(than: chain.der, in: content, file) || content.privateKeys.count > 1
         try show(client.view(made.key), with: client.view(made.certificate), hasMore: hasMore)
     }
 

@@ -29,7 +29,7 @@ struct NginxCheck: ParsableCommand {
         let byFailure = Dictionary(grouping: statuses) { status in
             !isUp && status.findings.contains { $0.level == .failure && [.serving, .restart].contains($0.question) }
         }
-        let signed = (byFailure[false] ?? []).filter(\.observation.hasSigned)
+        let signed = (byFailure[false] ?? []).filter { $0.observation.hasSigned && !$0.isUnused }
         try signed.forEach(show)
         for problem in SiteProblem.all(in: byFailure[false] ?? []) { Output.note(problem.failure.message) }
         try SiteProblem.all(in: byFailure[true] ?? []).fail(asJSON: json)

@@ -10,6 +10,7 @@ struct NginxCommand: ParsableCommand {
             abstract: "Move the keys of this machine's NGINX into the KMS, and renew its certificates.",
             subcommands: [
                 NginxAdopt.self, NginxStatus.self, NginxSync.self, NginxCheck.self, DeleteKeyFiles.self, Remove.self,
+                NginxBlocks.self,
             ])
     }
 

@@ -49,9 +49,7 @@ struct NginxSync: ParsableCommand {
 
     func run() throws {
         guard !beforeStart else {
-            let outcomes = try BootSync.run(nginx.nginxConf, options)
-            try SyncReport.show(outcomes, asJSON: options.json)
-            return try SyncReport.fail(outcomes, asJSON: options.json)
+            return try SyncReport.finish(BootSync.run(nginx.nginxConf, options), asJSON: options.json)
         }
         var settings = SiteSync.Options()
         settings.renewal.names = domains.names
@@ -65,6 +63,7 @@ struct NginxSync: ParsableCommand {
         try local.whileLocked { nginx in
             CAUpdate.updateModule(isDryRun: dryRun)
             let observer = try reporting(.runFailed) { try Observer(SiteHost(nginx, options)) }
+            if !dryRun { SiteUpgrade.run(observer) }
             let chosen = try sites.inSlot(of: options, observer.inventory.syncedSites(named: sites.names))
             let sync = SiteSync(observer, options: settings)
             if dryRun {

@@ -14,12 +14,10 @@ struct SiteAdd: ParsableCommand {
         CommandConfiguration(
             commandName: "add", abstract: "Generate a site's key in the KMS, and get its certificate.",
             discussion: """
-                Run it as root on the group's renewer. Elsewhere it waits for the renewer. If the first name belongs to a site, \
-                the others are added to it. For example:
+                Run it as root on the group's renewer, or on a server that renews by itself. Elsewhere it waits for the renewer. \
+                If the first name belongs to a site, the others are added to it. For example:
 
                   kmsctl site add shop.example.com www.shop.example.com
-
-                A server that renews by itself has other steps: see self-renewal.md.
                 """)
     }
 
@@ -67,6 +65,7 @@ struct SiteAdd: ParsableCommand {
     var profile: String?
     @OptionGroup var downgrade: DowngradeOption
     @OptionGroup var order: SiteOrderOptions
+    @OptionGroup var nginx: NginxOption
     @OptionGroup var options: ConnectionOptions
 
     private struct Result: Encodable {
@@ -93,7 +92,31 @@ struct SiteAdd: ParsableCommand {
         }
     }
 
-    func run() throws { try FleetAccess.changing(add) }
+    func run() throws {
+        // These options are a renewer's, and can hand a site over to it.
+        let isForRenewer = group != nil || order.csr != nil || challenge != nil || acmeServer != nil || profile != nil
+        guard !isForRenewer, let first = names.first?.text,
+            let own = try SelfRenewal(of: key ?? first, nginxConf: nginx.nginxConf, options)
+        else { return try FleetAccess.changing(add) }
+        if own.renewsSite {
+            guard keyType == nil else { throw ValidationError("For a second key of another type, add --key NAME.") }
+            let outcomes = try own.add(names, allowsDowngrade: downgrade.allowDowngrade)
+            try SyncReport.fail(outcomes, asJSON: options.json)
+            for outcome in outcomes {
+                let chain = try CertificateChain(file: outcome.site.certificateFile)
+                var done = SiteAddition.Result(
+                    key: outcome.site.key ?? "", chain: chain, isChanged: outcome.completed != nil)
+                done.isServedHere = outcome.status.observation.hasSigned
+                try show(done, file: outcome.site.certificateFile)
+            }
+        } else if try own.takesNewSites() {
+            let name = key ?? HostName.keyName(for: first)
+            let (chain, file) = try own.create(names.unique, key: name, (keyType ?? .p256).material)
+            try show(SiteAddition.Result(key: name, chain: chain, isChanged: true), file: file)
+        } else {
+            try FleetAccess.changing(add)
+        }
+    }
 
     private func add() throws {
         try order.checkPlace()
@@ -110,8 +133,11 @@ struct SiteAdd: ParsableCommand {
         var wait: SiteWait = order.siteWait
         wait.allowsDowngrade = downgrade.allowDowngrade
         let done: SiteAddition.Result = try SiteAddition(settings, fleet).run(wait)
+        try show(done, file: "/etc/nginx/kms/\(done.key).pem")
+    }
+
+    private func show(_ done: SiteAddition.Result, file: String) throws {
         let chain: CertificateChain? = done.chain.isPlaceholder ? nil : done.chain
-        let file: String = "/etc/nginx/kms/\(done.key).pem"
         let state: String = done.isChanged ? "has" : "already has"
         var lines: [String] =
             try done.request.map { try order.write($0, forKey: done.key) }

@@ -13,7 +13,7 @@ struct SiteRemove: ParsableCommand {
         CommandConfiguration(
             commandName: "remove", abstract: "Delete a site's keys and certificates from the KMS.",
             discussion:
-                "Remove its server block first. With kmsd, you can restore the objects for seven days. With other KMSs, the deletion is final."
+                "Remove its server block first. With kmsd, you can restore the objects for seven days. With other KMSs, the deletion is final. A server that renews by itself deletes its own files, and says how to delete the key."
         )
     }
 
@@ -24,6 +24,7 @@ struct SiteRemove: ParsableCommand {
     @Flag(help: "Succeed if there is no such site.")
     var ifExists: Bool = false
     @OptionGroup var deletion: DeletionOptions
+    @OptionGroup var nginx: NginxOption
 
     private struct Result: Encodable {
         let name: String
@@ -35,7 +36,19 @@ struct SiteRemove: ParsableCommand {
 
     private var name: String { subject.name }
 
-    func run() throws { try FleetAccess.changing(remove) }
+    func run() throws {
+        let own = try SelfRenewal(of: name, nginxConf: nginx.nginxConf, options)
+        guard let own, !own.sites.isEmpty, try !own.canRemoveStoredSite() else {
+            try FleetAccess.changing(remove)
+            if !force { try own?.forget() }
+            return
+        }
+        var change = try SiteChangeOptions.parse(deletion.yes ? ["--yes"] : [])
+        change.nginx = nginx
+        try change.run(asJSON: options.json) {
+            try SiteRelease($0, sites: [name], for: .removal, reportingWith: options)
+        }
+    }
 
     private func remove() throws {
         let fleet: FleetAccess = try subject.fleet(for: .stop, options, state: nil)

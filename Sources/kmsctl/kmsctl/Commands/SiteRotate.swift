@@ -14,15 +14,13 @@ struct SiteRotate: ParsableCommand {
         CommandConfiguration(
             commandName: "rotate", abstract: "Give a site a new key and certificate.",
             discussion: """
-                Run it as root on the group's renewer. For example:
+                Run it as root on the group's renewer, or on a server that renews by itself. For example:
 
                   kmsctl site rotate www.example.com
 
                 After a break-in, replace all keys of the group:
 
                   kmsctl site rotate --all --group web --compromised
-
-                A server that renews by itself has other steps: see self-renewal.md.
 
                 The old key of an ACME site signs until 30 days after its certificate expires. With --compromised, kmsctl \
                 instead waits until the web servers report the new certificate, and then revokes all earlier versions of the \
@@ -42,7 +40,14 @@ struct SiteRotate: ParsableCommand {
     var again: Bool = false
     @Flag(name: .shortAndLong, help: "Revoke without confirmation. Required if standard input is not a terminal.")
     var yes: Bool = false
+    @Option(
+        help: ArgumentHelp(
+            "On a web server without a renewer: move the site to the key with this name, which is generated if it is missing.",
+            valueName: "name"),
+        transform: ObjectName.parse)
+    var key: String?
     @OptionGroup var order: SiteOrderOptions
+    @OptionGroup var nginx: NginxOption
     @OptionGroup var options: ConnectionOptions
 
     private struct Result: Encodable {
@@ -66,11 +71,24 @@ struct SiteRotate: ParsableCommand {
     func validate() throws {
         guard all == (name == nil) else { throw ValidationError("Specify either a site or --all.") }
         if all, group == nil || order.csr != nil { throw ValidationError("--all needs --group, and takes no --csr.") }
+        if key != nil, all || compromised { throw ValidationError("--key takes neither --all nor --compromised.") }
         if again, !compromised { throw ValidationError("--again needs --compromised.") }
         if compromised, !yes { try Confirmation(verb: "revoke").requireTerminal() }
     }
 
-    func run() throws { try FleetAccess.changing(rotate) }
+    func run() throws {
+        let own = try name.flatMap { try SelfRenewal(of: $0, nginxConf: nginx.nginxConf, options) }
+        guard let own, own.renewsSite || key != nil else {
+            guard key == nil else { throw ValidationError("Run the command with --key as root on the web server.") }
+            return try FleetAccess.changing(rotate)
+        }
+        guard !compromised, order.csr == nil else {
+            throw CommandFailure(
+                .input, "--compromised and --csr need a renewer, and this server renews by itself; nothing was changed",
+                remedy: "For a stolen key, follow \"With self-renewal\" in emergencies.md.")
+        }
+        try SyncReport.finish(own.rotate(to: key), asJSON: options.json)
+    }
 
     private func rotate() throws {
         try order.checkPlace()

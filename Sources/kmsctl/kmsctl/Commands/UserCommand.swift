@@ -154,12 +154,10 @@ struct UserCommand: ParsableCommand {
             let client = try AdminClient.connect(options)
             defer { client.close() }
             let found = try client.user(user)
-            // DSM's route, which the first releases of kmsd lack.
-            let suffix = try client.isKmsd() ? "" : "/accounts"
             let thing = Deletion(
                 kind: "user", id: found.userID, name: found.userEmail, path: "/sys/v1/users", idKey: "user_id",
                 nameKey: "user_email",
-                isForEver: false, pathSuffix: suffix)
+                isForEver: false, pathSuffix: "/accounts")
             try deletion.delete([thing], client, options)
         }
     }

@@ -36,8 +36,9 @@ enum SecretKeyFile {
     static func read(_ path: String, type: KeyType, isHex: Bool?) throws -> SobjectRequest {
         var file = try InputFile.read(path, what: "the key", limit: 1 << 16)
         if file.isWorldReadable { SecretInput.warnAboutMode(path) }
+        let text = try? file.text()
         let content = Secret(copying: &file.bytes)
-        let key = isHex == true ? try decodeHex(PlainText.utf8(content), path) : content
+        let key = isHex == true ? try decodeHex(text ?? content, path) : content
         guard !key.isEmpty else { throw CommandFailure(.input, "\(path) is empty") }
         if let lengths = type.lengths, !lengths.contains(key.count) {
             let possible = lengths.map { "\($0)" }.joined(separator: ", ")
@@ -45,7 +46,7 @@ enum SecretKeyFile {
                 .input, "\(path) has \(key.count) bytes; \(type.object.rawValue) keys have \(possible)",
                 remedy: "Provide the raw key without a trailing newline, or use --hex for hexadecimal digits.")
         }
-        if isHex == nil { try checkMeaning(of: key, type, path) }
+        if isHex == nil { try checkMeaning(of: key, text: text, type, path) }
         var request = SobjectRequest()
         request.objType = type.object
         request.value = key.withBytes { Data($0) }
@@ -53,7 +54,7 @@ enum SecretKeyFile {
     }
 
     /// A file of bytes that looks like text: is it the key, or does it only spell it?
-    private static func checkMeaning(of key: Secret, _ type: KeyType, _ path: String) throws {
+    private static func checkMeaning(of key: Secret, text: Secret?, _ type: KeyType, _ path: String) throws {
         let digits = key.withBytes { Hex.decode($0)?.count }
         if let digits, let lengths = type.lengths, lengths.contains(digits) {
             throw CommandFailure(
@@ -66,7 +67,7 @@ enum SecretKeyFile {
             )
         }
         guard type.lengths == nil else { return }
-        for part in partsOfText(key) {
+        for part in parts(of: key, beside: text) {
             Output.note(
                 "\(part) \(path) is part of the secret; write the file without it, or use --no-hex if this is intended")
         }
@@ -76,15 +77,11 @@ enum SecretKeyFile {
     }
 
     /// What a file of text has beside the text.
-    private static func partsOfText(_ key: Secret) -> [String] {
-        let text = PlainText.utf8(key)
-        let isText = text.withBytes { bytes in
-            !bytes.contains { $0 < 0x20 && !(0x09...0x0D).contains($0) || $0 == 0x7F }
-                && String(validating: bytes, as: UTF8.self) != nil
-        }
-        guard isText else { return [] }
+    private static func parts(of key: Secret, beside text: Secret?) -> [String] {
+        guard let text, text.withBytes({ !$0.contains { $0 < 0x20 && !(0x09...0x0D).contains($0) || $0 == 0x7F } })
+        else { return [] }
         var parts: [String] = []
-        if !text.equals(key) { parts.append("the byte order mark or UTF-16 encoding of") }
+        if text.count != key.count { parts.append("the byte order mark or UTF-16 encoding of") }
         if text.withBytes({ $0.last.map(isLineEnd) ?? false }) { parts.append("the trailing newline in") }
         return parts
     }

@@ -2,7 +2,7 @@ import ArgumentParser
 import FoundationEssentials
 import KMSModel
 
-/// A point of time on the command line: a date or time in UTC, or how long ago it was.
+/// A point of time on the command line: a date in UTC, a time with its offset, or how long ago it was.
 struct TimeOption: ExpressibleByArgument {
     /// Since 1970-01-01T00:00:00Z.
     let seconds: Int64
@@ -16,9 +16,12 @@ struct TimeOption: ExpressibleByArgument {
             seconds = now - ago.seconds
             return
         }
-        // RFC 3339 without its punctuation is the form of the API; a date alone is its midnight.
+        // The API's form has no punctuation, and a date alone is its midnight.
         let plain = text.filter { $0 != "-" && $0 != ":" }.uppercased()
-        guard let time = Timestamp(plain.utf8.count == 8 ? plain + "T000000Z" : plain) else { return nil }
+        guard let time = Timestamp(iso8601: text) ?? Timestamp(plain.utf8.count == 8 ? plain + "T000000Z" : plain)
+        else {
+            return nil
+        }
         seconds = time.seconds
     }
 }

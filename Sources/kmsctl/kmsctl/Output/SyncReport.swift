@@ -26,6 +26,11 @@ enum SyncReport {
         for file in files { try Output.line(FileEvent(file: file)) }
     }
 
+    static func finish(_ outcomes: [SiteSync.Outcome], asJSON: Bool) throws {
+        try show(outcomes, asJSON: asJSON)
+        try fail(outcomes, asJSON: asJSON)
+    }
+
     /// Prints what has changed.
     static func show(_ outcomes: [SiteSync.Outcome], asJSON: Bool) throws {
         for outcome in outcomes where outcome.completed != nil {
@@ -36,11 +41,6 @@ enum SyncReport {
             } else {
                 let result = expiry.map { "certificate deployed, valid until \($0)" } ?? "placeholder deployed"
                 Output.print(Output.printable("\(site.name): \(result)"))
-            }
-            if outcome.completed == .follow {
-                Output.note(
-                    "\(site.name) now follows its stored chain. Both certificate lines name \(site.certificateFile), so update any template"
-                )
             }
         }
     }

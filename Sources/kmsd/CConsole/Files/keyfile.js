@@ -44,19 +44,13 @@ function fromBase64(text) {
 }
 
 /**
- * The text of a file. Windows writes UTF-16. JSON and CI variables escape PEM, or encode it in base64.
+ * The text of a file. PowerShell writes UTF-16 with a byte order mark. JSON and CI variables escape PEM, or encode it in base64.
  * @param {Uint8Array} content
  * @returns {string}
  */
 function textOf(content) {
-  const [first, second] = content;
-  const isBig = (first === 0xFE && second === 0xFF) || (first === 0 && second > 0);
-  const isLittle = (first === 0xFF && second === 0xFE) || (first === 0x2D && second === 0);
-  const text = new TextDecoder(isBig ? "utf-16be" : isLittle ? "utf-16le" : "utf-8").decode(content);
-  if (text.includes("-----BEGIN ")) {
-    return text.replace(/\\+u([0-9a-f]{4})/gi, (_, code) => String.fromCharCode(parseInt(code, 16)))
-      .replace(/\\+[nrt]/g, "\n").replaceAll("\\/", "/");
-  }
+  const text = new TextDecoder(content[0] === 0xFF && content[1] === 0xFE ? "utf-16le" : "utf-8").decode(content);
+  if (text.includes("-----BEGIN ")) return text.replace(/\\[nr]/g, "\n");
   const decoded = decodedOrNull(text);
   const inner = decoded?.length ? textOf(decoded) : "";
   return inner.includes("-----BEGIN ") ? inner : text;

@@ -10,7 +10,7 @@ struct AuditCheck {
 
     /// - Returns: how many records there are.
     func run(in db: Database) throws -> Int {
-        let link = try db.tableExists("audit_link") ? AuditStore.link(in: db) : nil
+        let link = try AuditStore.link(in: db)
         if let link, !chain.isAuthentic(link) {
             findings.add("audit log: its link to the archives was changed, so records may have been removed there")
         }

@@ -83,7 +83,6 @@ package struct SealedPlace: Sendable {
 
     /// Opens every box.
     func check(with engine: CryptoEngine, _ findings: Findings, in db: Database) throws {
-        guard try db.tableExists(table) else { return }
         try forEach(in: db) { name, box, sealed in
             guard (try? engine.open(box, as: sealed)) == nil else { return }
             findings.add("\(table) \(name): its \(column) cannot be decrypted with the master key")

@@ -6,8 +6,7 @@ package import KMSStore
 
 /// `kmsd verify`: whether everything in the database is whole, belongs together and opens under the master key.
 ///
-/// It reads one snapshot, so a server may go on with its work meanwhile. It does not migrate the schema of an
-/// earlier release, and skips the checks of tables that this schema lacks.
+/// It reads one snapshot, so a server may go on with its work meanwhile.
 package struct Verification {
     package struct Result: Sendable {
         package var objects = 0
@@ -41,21 +40,21 @@ package struct Verification {
         progress: @escaping (String) -> Void = { _ in }, tell: @escaping (String) -> Void
     ) throws -> Result {
         let journal = try JournalFiles(in: directory.path)
-        let queue = try KMSDatabase.openWithoutTrace(directory.databaseFile)
-        defer { try? queue.close() }
+        let original = try KMSDatabase.openWithoutTrace(directory.databaseFile)
+        defer { try? original.close() }
         do {
-            let (whole, chain) = try queue.read { db -> (Result, AuditChain?) in
+            let found = try original.read { db in
                 let found = try directory.masterKey(from: source, in: db)
-                let engine = try DataStore.engine(directory, found, in: db)
-                guard try Migrations.all.appliedIdentifiers(db).contains(Migrations.firstRelease),
-                    try StoreKeys.check(engine, in: db) != .withoutHead
-                else {
-                    throw StartError(
-                        "\(directory.path) was last written by an older kmsd; start kmsd serve on it once, "
-                            + "then verify it")
-                }
-                if let notice = found.fallbackNotice { tell(notice) }
+                _ = try DataStore.engine(directory, found, in: db)
                 try FormatMark(of: found, directory)?.refuseOlder(db, found)
+                return found
+            }
+            let copy = try MigratedCopy(ifOutdated: original, of: directory, found.key)
+            defer { copy?.remove() }
+            let queue = copy?.queue ?? original
+            let (whole, chain) = try queue.read { db -> (Result, AuditChain?) in
+                let engine = try DataStore.engine(directory, found, in: db)
+                if let notice = found.fallbackNotice { tell(notice) }
                 try? StoreKeys.open(engine, in: db).rows.addFunctions(to: db)
                 var result = try run(db, engine, progress: progress, tell: tell)
                 guard let chain = try? StoreKeys.open(engine, in: db).chain, let head = try? AuditStore.head(in: db)
@@ -111,16 +110,12 @@ package struct Verification {
             result.objects = try ObjectCheck(engine: engine, findings: findings).run(in: db)
             for place in SealedPlace.all where !place.hasOwnCheck { try place.check(with: engine, findings, in: db) }
             if let keys = keys(engine, db, findings) {
-                if try StoreKeys.check(engine, in: db) == .whole { try keys.rows.verify(in: db, tell: findings.add) }
+                try keys.rows.verify(in: db, tell: findings.add)
                 let before = findings.count
                 result.auditRecords = try AuditCheck(chain: keys.chain, findings: findings).run(in: db)
-                if findings.count == before, try db.tableExists("usage_total") {
-                    try UsageCheck(findings: findings).run(in: db)
-                }
-                if try ManagementStore.exists(in: db) {
-                    result.auditRecords += try ManagementCheck(chain: keys.chain, findings: findings).run(in: db)
-                }
-                if try db.tableExists("audit_block") { try AuditIndexCheck(findings: findings).run(in: db) }
+                if findings.count == before { try UsageCheck(findings: findings).run(in: db) }
+                result.auditRecords += try ManagementCheck(chain: keys.chain, findings: findings).run(in: db)
+                try AuditIndexCheck(findings: findings).run(in: db)
             }
         }
         result.findings = findings.count

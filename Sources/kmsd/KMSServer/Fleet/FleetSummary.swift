@@ -9,13 +9,7 @@ struct FleetSummary: Sendable {
     var servedStarts: [String: Int64] = [:]
 
     func write(to out: inout Exposition) {
-        for gauge in gauges.all {
-            let samples = gauge.samples.map { state, value -> (labels: Exposition.Labels, value: UInt64) in
-                guard let state else { return ([:], UInt64(value)) }
-                return (["state": state], UInt64(value))
-            }
-            out.add(gauge.name, .gauge, gauge.help, samples: samples)
-        }
+        gauges.write(to: &out)
         out.add("kmsd_fleet_report_bytes", .gauge, "Estimated memory of the servers' reports.", reportBytes)
     }
 }

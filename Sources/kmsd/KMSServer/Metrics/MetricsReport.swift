@@ -1,7 +1,8 @@
 internal import FoundationEssentials
 internal import GRDB
 internal import Glibc
-internal import KMSStore
+package import KMSFleet
+package import KMSStore
 
 /// Everything there is to measure of a running server, in the order of monitoring.md.
 struct MetricsReport {
@@ -69,10 +70,8 @@ struct MetricsReport {
         let logins = core.throttle
         out.add(
             "kmsd_logins_total", .counter, "API key and password checks by outcome.",
-            samples: [
-                (["outcome": "accepted"], logins.accepted.value), (["outcome": "failed"], logins.refused.value),
-                (["outcome": "throttled"], logins.throttled.value),
-            ])
+            samples: [("accepted", logins.accepted), ("failed", logins.refused), ("throttled", logins.throttled)]
+                .map { (["outcome": $0], $1.value) })
     }
 
     private func addConnections(to out: inout Exposition) {
@@ -150,5 +149,14 @@ struct MetricsReport {
     private func size(of file: String) -> Int {
         var status = stat()
         return stat(file, &status) == 0 ? Int(status.st_size) : 0
+    }
+}
+
+extension Exposition {
+    /// - Parameter scale: how many of the histogram's units make one of the exposed.
+    package mutating func add(_ name: String, _ help: String, _ histogram: Histogram, scale: Double = 1) {
+        add(
+            histogram: name, help, bounds: histogram.bounds.map { Double($0) / scale }, counts: histogram.cumulative,
+            sum: Double(histogram.sum) / scale)
     }
 }

@@ -62,7 +62,7 @@ struct GivenCertificate {
         }
         do {
             var file = try GivenFile(path: path, pipes: .brief)
-            return try parse(Secret(copying: &file.bytes), try ProcessContext.get())
+            return try parse(file.takeContent(), try ProcessContext.get())
         } catch let error as GivenFile.Failure {
             throw StartError("\(setting): cannot read \(path): \(error.reason)")
         } catch let error as KeyFileError {

@@ -28,7 +28,7 @@ package enum Credential: Sendable {
         case "bearer":
             self = .bearer(String(parts[1]))
         case "basic":
-            guard let bytes = Base64.decode(parts[1]), let colon = bytes.firstIndex(of: UInt8(ascii: ":")) else {
+            guard let bytes = Base64URL.decode(parts[1]), let colon = bytes.firstIndex(of: UInt8(ascii: ":")) else {
                 throw .wrongCredential
             }
             // SQLite would find the name before a NUL, while the cache and the count of failures take it for another one.

@@ -207,7 +207,7 @@ package final class Sessions: Sendable {
         }
     }
 
-    private func newToken() throws -> String { Base64.urlEncode(try Random.bytes(64, in: context)) }
+    private func newToken() throws -> String { Base64URL.text(try Random.bytes(64, in: context)) }
 
     private func isAlive(_ session: Session) -> Bool { isAlive(session, at: now()) }
 

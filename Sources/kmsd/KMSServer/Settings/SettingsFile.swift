@@ -26,7 +26,7 @@ struct SettingsFile {
         }
         let document: ConfigurationDocument
         do {
-            document = try ConfigurationDocument(file.bytes)
+            document = try ConfigurationDocument(file)
         } catch {
             throw self.error(error.line, "\(error.reason); \(error.remedy)")
         }

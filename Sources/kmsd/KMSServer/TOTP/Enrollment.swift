@@ -22,7 +22,7 @@ struct Enrollment: Sendable {
         let issuer = PercentCoding.encode((host.isEmpty ? "kmsd" : "kmsd \(host)").utf8)
         let uri = "otpauth://totp/\(issuer):\(PercentCoding.encode(user.email.utf8))?secret=\(secret)&issuer=\(issuer)"
         let ticket = try core.engine.seal(factor.encoded, as: .totpTicket(credentials: user.credentialVersion))
-        return TOTPEnrollment(secret: secret, uri: uri, qr: try QRCode.rows(of: uri), ticket: Base64.urlEncode(ticket))
+        return TOTPEnrollment(secret: secret, uri: uri, qr: try QRCode.rows(of: uri), ticket: Base64URL.text(ticket))
     }
 
     /// Stores the second factor, and terminates the sessions that were opened without it.
@@ -41,7 +41,7 @@ struct Enrollment: Sendable {
     }
 
     private func open(_ ticket: String) throws(KMSError) -> SecondFactor {
-        guard let box = Base64.decode(ticket),
+        guard let box = Base64URL.decode(ticket),
             let encoded = try? core.engine.open(Array(box), as: .totpTicket(credentials: user.credentialVersion)),
             let factor = SecondFactor(encoded: encoded),
             TOTP.step(at: Timestamp.now.seconds) - factor.lastStep <= Self.maxSteps

@@ -69,10 +69,9 @@ package struct AuditChain: Sendable {
         return head.count
     }
 
-    /// Makes the head of a database that has none yet: a new one, or one that an older kmsd wrote last.
+    /// Makes the head of a new database.
     func makeHead(in db: Database) throws {
-        let last = try AuditStore.last(in: db)
-        var head = AuditHead(count: last?.sequence ?? 0, chain: last?.chain ?? [], mac: [])
+        var head = AuditHead(count: 0, chain: [], mac: [])
         head.mac = code(head)
         try AuditStore.makeHead(head, in: db)
     }

@@ -67,7 +67,7 @@ package struct AppCredentials: Sendable {
         guard AppCredentials.secretSizes.contains(size) else {
             throw KMSError.badRequest("Field \"secret_size\" must be between 32 and 256 bytes")
         }
-        return Secret(Base64.urlEncode(try engine.randomBytes(size)))
+        return Secret(Base64URL.text(try engine.randomBytes(size)))
     }
 
     /// A chosen secret is stored under a fast hash, so it must be as good as a random one; and clients split an API key

@@ -34,16 +34,6 @@ package struct MasterKey: Sendable {
         try KeyDerivation.hkdf(secret, info: "kms-pkcs11 kmsd backup 1", in: context)
     }
 
-    /// Of a data directory that a kmsd without `audit_head` made; newer ones have a random key, sealed (`StoreKeys`).
-    package func transientKey(in context: LibraryContext) throws(CryptoError) -> Secret {
-        try KeyDerivation.hkdf(secret, info: "kms-pkcs11 kmsd transient 1", in: context)
-    }
-
-    /// See `transientKey`.
-    package func auditKey(in context: LibraryContext) throws(CryptoError) -> Secret {
-        try KeyDerivation.hkdf(secret, info: "kms-pkcs11 kmsd audit 1", in: context)
-    }
-
     /// Tells one master key from another and nothing else about it: 16 hexadecimal digits.
     package func id(in context: LibraryContext) throws(CryptoError) -> String {
         let key = try KeyDerivation.hkdf(secret, info: "kms-pkcs11 kmsd id 1", in: context)

@@ -102,19 +102,15 @@ package struct DataDirectory: Sendable {
         }
     }
 
-    /// Takes the directory for this process; the lock goes with the process, however that ends.
-    ///
-    /// - Returns: the descriptor that holds the lock.
-    @discardableResult
-    package func lock() throws(StartError) -> Int32 {
-        let descriptor = FileOwner.open(lockFile, O_RDWR)
-        guard descriptor >= 0 else { throw FileCheck.failure("open", lockFile, errno) }
-        guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
-            let reason = errno
-            close(descriptor)
-            guard reason == EWOULDBLOCK else { throw StartError(cannot: "lock \(lockFile)", reason) }
-            throw StartError("another kmsd is already running on \(path); stop it first", .unavailable)
+    /// Takes the directory, for as long as the caller keeps the result.
+    package func lock() throws(StartError) -> FileLock {
+        guard let lock = FileLock(descriptor: FileOwner.open(lockFile, O_RDWR)) else {
+            throw FileCheck.failure("open", lockFile, errno)
         }
-        return descriptor
+        switch lock.take() {
+        case .taken: return lock
+        case .heldByOther: throw StartError("another kmsd is already running on \(path); stop it first", .unavailable)
+        case .failed(let code): throw StartError(cannot: "lock \(lockFile)", code)
+        }
     }
 }

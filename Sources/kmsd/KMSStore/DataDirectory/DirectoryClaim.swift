@@ -25,8 +25,8 @@ package struct DirectoryClaim {
 
     private let command: Command
     private let directory: DataDirectory
-    /// The locked directory itself; the lock goes with the process, however that ends.
-    private let descriptor: Int32
+    /// The locked directory itself.
+    private let lock: FileLock
     private let isOurs: Bool
 
     /// Makes the directory, or takes an empty one that exists, with mode 0700.
@@ -38,22 +38,17 @@ package struct DirectoryClaim {
         let path = directory.path
         isOurs = mkdir(path, 0o700) == 0
         guard isOurs || errno == EEXIST else { throw failure("create the directory", path) }
-        descriptor = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard descriptor >= 0 else {
+        guard let lock = FileLock(folder: path) else {
             guard errno == ENOTDIR else { throw failure("open the directory", path) }
             throw StartError("\(path) is not a directory; nothing was changed. Specify a new directory", .cannotCreate)
         }
-        do throws(StartError) {
-            try take()
-        } catch {
-            close(descriptor)
-            throw error
-        }
+        self.lock = lock
+        try take()
     }
 
     private func take() throws(StartError) {
         let path = directory.path
-        guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
+        guard lock.take() == .taken else {
             guard errno == EWOULDBLOCK else { throw failure("lock", path) }
             throw StartError("another kmsd init or restore is running in \(path); nothing was changed", .unavailable)
         }
@@ -79,15 +74,15 @@ package struct DirectoryClaim {
                     + "If the existing one contains a KMS, its keys are lost when you remove it",
                 .cannotCreate)
         }
-        guard fchmod(descriptor, 0o700) == 0 else { throw failure("set the mode of", path) }
+        guard fchmod(lock.descriptor, 0o700) == 0 else { throw failure("set the mode of", path) }
         // One that was there has the owner that somebody gave it.
-        guard !isOurs || FileOwner(of: Path.parent(of: path))?.take(descriptor) ?? true else {
+        guard !isOurs || FileOwner(of: Path.parent(of: path))?.take(lock.descriptor) ?? true else {
             throw failure("change the owner of", path)
         }
         let file = open(marker, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         guard file >= 0 else { throw failure("write", marker) }
         close(file)
-        fsync(descriptor)
+        fsync(lock.descriptor)
     }
 
     private var marker: String { command.marker(in: directory) }
@@ -125,8 +120,7 @@ package struct DirectoryClaim {
     private func finish() throws(StartError) {
         try FileCheck.sync(directory.path)
         guard unlink(marker) == 0 else { throw failure("remove", marker) }
-        fsync(descriptor)
-        close(descriptor)
+        fsync(lock.descriptor)
         if isOurs { try? FileCheck.sync(Path.parent(of: directory.path)) }
     }
 
@@ -134,7 +128,6 @@ package struct DirectoryClaim {
     package func discard() {
         for file in ownFiles + [marker] { unlink(file) }
         if isOurs { rmdir(directory.path) }
-        close(descriptor)
     }
 }
 

@@ -19,6 +19,9 @@ package enum MasterKeyFile {
                     + "kmsd restore finds this file beside it", .data)
         }
         guard let key = try parse(content) else {
+            if let problem = SecretText.problem(content), problem == .notUTF8(hasNUL: true) {
+                throw StartError("\(file) is not a master key as kmsd writes it: it \(problem.reason)", .data)
+            }
             throw StartError(
                 "\(file) is not a master key, or is damaged: expected 64 hexadecimal digits, or a line beginning "
                     + "scrypt$; specify the right file, or restore the master key from a copy", .data)
@@ -40,7 +43,7 @@ package enum MasterKeyFile {
         guard stat(file, &status) == 0, (1...32_768).contains(status.st_size) else { return false }
         do {
             var given = try GivenFile(path: file)
-            let content = Secret(copying: &given.bytes)
+            let content = given.takeContent()
             return try parse(content) != nil || content.withBytes { $0.firstRange(of: "PRIVATE KEY-----".utf8) != nil }
                 || (try? SecretText.word(content)).map { Redaction.looksSecret($0.text) } == true
         } catch {

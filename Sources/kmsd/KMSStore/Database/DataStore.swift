@@ -111,7 +111,6 @@ package struct DataStore: Sendable {
     private static func refuseGap(
         in db: Database, of directory: DataDirectory, _ engine: CryptoEngine, _ journal: JournalFiles
     ) throws {
-        // The first kmsds had neither head nor journal.
         guard let head = try? AuditStore.head(in: db), let chain = try? StoreKeys.open(engine, in: db).chain,
             let gap = LeftJournal(journal, chain, after: head.position).gap(after: head.count)
         else { return }
@@ -121,7 +120,7 @@ package struct DataStore: Sendable {
                 + "remove \(AuditJournal.paths(in: directory.path).joined(separator: " and "))", .data)
     }
 
-    /// Which master key the database is sealed under; nil in one that an older kmsd wrote last.
+    /// Which master key the database is sealed under.
     static func masterKeyID(in db: Database) throws -> String? {
         try SettingStore.value(.masterKeyID, in: db).map { String(decoding: $0, as: UTF8.self) }
     }

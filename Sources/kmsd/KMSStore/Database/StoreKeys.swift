@@ -15,7 +15,6 @@ package struct StoreKeys: Sendable {
     private static var text: Secret { Secret("kmsd 4") }
     private static var textWithoutRowMACs: Secret { Secret("kmsd 3") }
     private static var textWithoutBackupKey: Secret { Secret("kmsd 2") }
-    private static var textWithoutHead: Secret { Secret("kmsd") }
 
     private init(_ engine: CryptoEngine, auditKey: Secret, transientKey: Secret) throws {
         self.engine = engine
@@ -44,25 +43,19 @@ package struct StoreKeys: Sendable {
     }
 
     /// The MACs' keys, also for a database that `upgrade` has not seen yet.
-    static func rowMACs(_ masterKey: MasterKey, in db: Database) throws -> RowMACs {
-        let engine = try CryptoEngine(masterKey: masterKey, in: try ProcessContext.get())
-        guard try check(engine, in: db) == .withoutHead else { return try open(engine, in: db).rows }
-        return try RowMACs(key: masterKey.auditKey(in: engine.context), in: engine.context)
+    package static func rowMACs(_ masterKey: MasterKey, in db: Database) throws -> RowMACs {
+        try open(CryptoEngine(masterKey: masterKey, in: ProcessContext.get()), in: db).rows
     }
 
     /// Gives a database that an older kmsd wrote what it lacks. The keys stay those that it has used.
     ///
     /// - Returns: whether there was something to do.
-    static func upgrade(_ masterKey: MasterKey, in db: Database) throws -> Bool {
+    package static func upgrade(_ masterKey: MasterKey, in db: Database) throws -> Bool {
         let context = try ProcessContext.get()
         let engine = try CryptoEngine(masterKey: masterKey, in: context)
         switch try check(engine, in: db) {
         case .whole, .foreign: return false
         case .withoutRowMACs, .withoutBackupKey: try writeCheck(masterKey, engine, in: db)
-        case .withoutHead:
-            _ = try write(
-                masterKey, auditKey: try masterKey.auditKey(in: context),
-                transientKey: try masterKey.transientKey(in: context), in: db)
         }
         try open(engine, in: db).rows.adoptRows(in: db)
         return true
@@ -93,8 +86,6 @@ package struct StoreKeys: Sendable {
         case withoutRowMACs
         /// Written by a kmsd that did not authenticate its backups.
         case withoutBackupKey
-        /// Written by a kmsd whose audit log had no head.
-        case withoutHead
         /// Another master key's.
         case foreign
     }
@@ -105,8 +96,7 @@ package struct StoreKeys: Sendable {
         else { return .foreign }
         if text.equals(self.text) { return .whole }
         if text.equals(textWithoutRowMACs) { return .withoutRowMACs }
-        if text.equals(textWithoutBackupKey) { return .withoutBackupKey }
-        return text.equals(textWithoutHead) ? .withoutHead : .foreign
+        return text.equals(textWithoutBackupKey) ? .withoutBackupKey : .foreign
     }
 
     /// - Throws: `StartError` when one of them is missing or does not open.

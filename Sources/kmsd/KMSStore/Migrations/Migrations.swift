@@ -15,7 +15,7 @@ package enum Migrations {
         migrator.registerMigration("5: head of the audit log", migrate: Migrations.storage)
         migrator.registerMigration("6: journal of the audit log", migrate: Migrations.journal)
         // The database itself stays as it is: an older kmsd, which cannot read the journal, shall refuse it.
-        migrator.registerMigration(firstRelease) { _ in }
+        migrator.registerMigration("7: several records in a line of the journal") { _ in }
         migrator.registerMigration("8: index of the audit log", migrate: Migrations.auditIndex)
         migrator.registerMigration("9: archives of the audit log", migrate: Migrations.archives)
         migrator.registerMigration(usageName, migrate: Migrations.usage)
@@ -24,7 +24,7 @@ package enum Migrations {
         migrator.registerMigration("13: index for apps of groups") { db in
             try db.execute(sql: "CREATE INDEX app_group_by_group ON app_group (group_id)")
         }
-        migrator.registerMigration(secondRelease, migrate: Migrations.ends)
+        migrator.registerMigration("14: ends of objects", migrate: Migrations.ends)
         migrator.registerMigration("15: second factors", migrate: Migrations.totp)
         migrator.registerMigration("16: index of scheduled deletions", migrate: Migrations.scheduledDeletions)
         migrator.registerMigration("17: erasure of delivered results", migrate: Migrations.deliveredResults)
@@ -35,12 +35,6 @@ package enum Migrations {
         migrator.registerMigration("21: authenticated rows and revocations", migrate: Migrations.rowMACs)
         return migrator
     }
-
-    /// The last migration of the first release. `kmsd verify` reads every schema from there on.
-    package static var firstRelease: String { "7: several records in a line of the journal" }
-
-    /// The last migration of the second release. Commands that run beside a server write every schema from there on.
-    package static var secondRelease: String { "14: ends of objects" }
 
     private static var usageName: String { "10: tally of uses" }
 

@@ -24,6 +24,6 @@ package enum PasswordRules {
 
     /// One that nobody has to think of: 24 characters.
     package static func make() throws -> Secret {
-        Secret(Base64.urlEncode(try Random.bytes(18, in: try ProcessContext.get())))
+        Secret(Base64URL.text(try Random.bytes(18, in: try ProcessContext.get())))
     }
 }

@@ -10,7 +10,7 @@ import OpenSSLCrypto
 
 extension MachineFacts {
     package mutating func probeSettings(_ digest: SettingsDigest, file: String, _ nginx: NginxConfiguration) {
-        if LoadedState(nginx)?.hasOtherSettings(than: digest) == true { changedSettingsFile = file }
+        if nginx.runsWithOtherSettings(than: digest) { changedSettingsFile = file }
     }
 
     /// A login with the new file succeeds, so only this shows that NGINX's own credential may be about to end.

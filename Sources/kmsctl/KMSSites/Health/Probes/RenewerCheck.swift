@@ -38,10 +38,6 @@ package struct RenewerCheck {
                 facts.renewalAdvice.append((nil, stop))
             }
         }
-        if LegoUser.isMissing {
-            let remedy = "Run: \(LegoUser.creation.joined(separator: " "))"
-            facts.renewalAdvice.append((nil, CommandFailure(.input, "lego runs as root", remedy: remedy)))
-        }
         for task in plan.tasks {
             do {
                 let kms = try renewer.session.get()

@@ -88,7 +88,7 @@ struct GroupController {
         let created = try await core.change(by: principal, context) { [group, core] db in
             var group = group
             // An empty policy is more likely a mistake than the wish for an unprotected group.
-            if case .remove(asWord: false)? = change.fields.approvalPolicy {
+            if case .remove? = change.fields.approvalPolicy {
                 throw KMSError.badRequest("\"approval_policy\" is empty; name the approvers, or leave the field out")
             }
             if case .set(let policy)? = change.fields.approvalPolicy {

@@ -1,6 +1,7 @@
 internal import FortanixAPI
 internal import KMSModel
 internal import KMSStore
+internal import KMSSupport
 
 extension KeyQuery {
     /// The query string of GET /crypto/v1/keys. Unknown parameters are ignored.
@@ -29,7 +30,7 @@ extension KeyQuery {
             if name.hasPrefix("custom_metadata.") { customMetadata[String(name.dropFirst(16))] = value }
         }
         if let text = parameters.text("pkcs11_id") {
-            guard let id = Base64.decode(text) else {
+            guard let id = Base64URL.decode(text) else {
                 throw .badRequest("Query parameter \"pkcs11_id\" must be base64")
             }
             customMetadata[PKCS11Metadata.id] = PercentCoding.encode(id)

@@ -2,6 +2,7 @@ package import FortanixAPI
 internal import FoundationEssentials
 package import Hummingbird
 internal import KMSStore
+internal import KMSSupport
 internal import NIOCore
 
 extension Request {
@@ -84,11 +85,7 @@ extension Request {
         do {
             let data = Data(buffer.readableBytesView)
             try RefusedField.check(data, refused)
-            do {
-                return try JSONDecoder().decode(type, from: data)
-            } catch DecodingError.dataCorrupted {
-                return try JSONDecoder.ofWrappedBase64.decode(type, from: data)
-            }
+            return try JSONDecoder.ofWrappedBase64.decode(type, from: data)
         } catch let error as DecodingError {
             throw KMSError.badRequest(error.sentence)
         }

@@ -1,6 +1,7 @@
 internal import GRDB
 internal import Hummingbird
 internal import KMSStore
+internal import KMSSupport
 
 /// The lists of /sys/v1 (groups, apps, users, plugins): order, page and the form of the answer.
 ///
@@ -64,11 +65,11 @@ struct Listing {
 
     /// Sort key and id of the last item of a page.
     private func token(after last: Entry) -> String {
-        Base64.urlEncode(Array("\(range.isByID ? last.id : last.name)\0\(last.id)".utf8))
+        Base64URL.text(Array("\(range.isByID ? last.id : last.name)\0\(last.id)".utf8))
     }
 
     private static func start(_ token: String) throws(KMSError) -> String {
-        let parts = Base64.decode(token).map {
+        let parts = Base64URL.decode(token).map {
             String(decoding: $0, as: UTF8.self).split(separator: "\0", omittingEmptySubsequences: false)
         }
         guard let parts, parts.count == 2 else {

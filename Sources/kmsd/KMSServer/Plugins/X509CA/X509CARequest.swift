@@ -54,7 +54,7 @@ struct X509CARequest: Sendable {
             case ("name", .text(let name))?: return SobjectDescriptor(name: name)
             case ("kid", .text(let kid))?: return SobjectDescriptor(kid: kid)
             case ("transient_key", .text(let text))?:
-                if let blob = Base64.decode(text) { return SobjectDescriptor(transientKey: Data(blob)) }
+                if let blob = Base64URL.decode(text) { return SobjectDescriptor(transientKey: Data(blob)) }
             default: break
             }
         default: break

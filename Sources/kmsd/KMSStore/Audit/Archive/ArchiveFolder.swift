@@ -73,13 +73,11 @@ package struct ArchiveFolder: Sendable {
     /// - Parameter waits: for the other one to finish.
     /// - Returns: nil when another one works here.
     package func locked<Value>(waits: Bool, _ body: () throws -> Value) throws -> Value? {
-        let descriptor = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw FileCheck.failure("open", path, errno) }
-        defer { close(descriptor) }
-        guard flock(descriptor, LOCK_EX | (waits ? 0 : LOCK_NB)) == 0 else {
-            guard errno == EWOULDBLOCK else { throw StartError(cannot: "lock \(path)", errno) }
-            return nil
+        guard let lock = FileLock(folder: path) else { throw FileCheck.failure("open", path, errno) }
+        switch lock.take(waiting: waits) {
+        case .taken: return try lock.holding(body)
+        case .heldByOther: return nil
+        case .failed(let code): throw StartError(cannot: "lock \(path)", code)
         }
-        return try body()
     }
 }

@@ -74,13 +74,6 @@ package struct AuditBlock: Equatable {
         if traits.kind == .management { add(range, .kind, traits.kind.rawValue) }
     }
 
-    /// The block as releases without management records have indexed it.
-    package var withoutKinds: AuditBlock {
-        var block: AuditBlock = self
-        block.places = places.filter { $0.key.trait != .kind }
-        return block
-    }
-
     private mutating func add(_ range: ClosedRange<Int>, _ trait: AuditTrait, _ value: String?) {
         guard var value else { return }
         // A text that is read from SQLite ends at a NUL. One that comes from memory must give the same entry.

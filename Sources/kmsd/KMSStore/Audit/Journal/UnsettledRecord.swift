@@ -24,7 +24,7 @@ package final class UnsettledRecord: Sendable {
     /// - Parameter time: nil takes the record's own.
     init?(json: [UInt8], at time: Timestamp? = nil) {
         guard let record = try? JSONDecoder().decode(AuditRecord.self, from: Data(json)),
-            let time = time ?? Timestamp(utc: record.time)
+            let time = time ?? Timestamp(iso8601: record.time)
         else { return nil }
         traits = AuditTraits(record)
         use = AuditUse(record)

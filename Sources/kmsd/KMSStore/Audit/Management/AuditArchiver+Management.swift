@@ -8,8 +8,8 @@ extension AuditArchiver {
     /// - Returns: whether there was one.
     @discardableResult
     package func copyManagementRecords() throws -> Bool {
-        let found: AuditLink? = try database.read { db in try ManagementStore.exists(in: db) ? link(in: db) : nil }
-        guard let link = found, link.lacksCopies else { return false }
+        let link: AuditLink = try database.read { db in try self.link(in: db) }
+        guard link.lacksCopies else { return false }
         let position: Int64 = link.copyPosition
         let archives: [ArchiveFolder.Archive] = try folder.archives().filter { $0.first <= link.archived.sequence }
         let end: Int64 = archives.first { $0.first > position + 1 }.map { $0.first - 1 } ?? link.archived.sequence

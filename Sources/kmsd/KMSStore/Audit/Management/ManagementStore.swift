@@ -9,9 +9,6 @@ package import KMSModel
 package enum ManagementStore {
     package static var table: String { "audit_management" }
 
-    /// The schemas of earlier releases lack the table.
-    package static func exists(in db: Database) throws -> Bool { try db.tableExists(table) }
-
     static func insert(_ record: UnsettledRecord, as mark: AuditLink.Mark, in db: Database) throws {
         try DirectStatement("INSERT INTO audit_management VALUES (?, ?, ?, ?, ?, ?, ?)", in: db).run(
             .integer(mark.sequence), .integer(record.time.seconds), .text(record.traits.action),

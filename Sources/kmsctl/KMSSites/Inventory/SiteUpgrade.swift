@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSAdmin
+import KMSChains
+import KMSModel
+import KMSNginx
+import KMSSupport
+
+/// Brings what earlier releases have adopted to format 2 of `sites.json`. No other code knows their forms.
+package struct SiteUpgrade {
+    private let observer: Observer
+    private var nginx: LocalNginx { observer.inventory.nginx }
+
+    /// A sync begins with this. After a failure, the sites stay as they are, and the next sync tries again.
+    package static func run(_ observer: Observer) {
+        do {
+            try SiteUpgrade(observer: observer).run()
+        } catch {
+            Output.note("warning: the adopted sites keep their old form for now. \(CommandFailure(error).sentence)")
+        }
+    }
+
+    /// Adds what format 1 may lack, without writing anything.
+    static func fillIn(_ list: inout SiteList, _ nginx: LocalNginx) {
+        for (index, entry) in list.sites.enumerated() {
+            if entry.renewal != nil, entry.renewal?.usesTimer == nil {
+                let isRunByCron =
+                    SyncState(nginx).lastRun ?? .min > Timestamp.now.seconds - 7_200 && !SyncTimer.isEnabled()
+                list.sites[index].renewal?.usesTimer = !isRunByCron
+            }
+            for (position, edit) in entry.edits.enumerated() where !edit.isOfKey && edit.certificateDigest == nil {
+                // Only a newer certificate for the site's key is a change that sync still has to deploy.
+                if let original = try? CertificateChain(file: edit.source),
+                    let installed = try? CertificateChain(file: nginx.file(edit.target)),
+                    original.publicKeyInfo == installed.publicKeyInfo, original.supersedes(installed)
+                {
+                    continue
+                }
+                list.sites[index].edits[position].certificateDigest = SiteFiles.digest(ofFile: edit.source)
+            }
+        }
+    }
+
+    private func run() throws {
+        let isOutdated = observer.inventory.format < SiteList.currentFormat
+        let separate = observer.inventory.sites.filter { site in
+            guard site.entry?.isPending == false, !site.hasCombinedFile, PrivateFile.exists(site.keyFile) else {
+                return false
+            }
+            // In format 2, a line that names the original certificate is the operator's doing.
+            return nginx.owns(site.certificateFile) ? site.store != nil : isOutdated
+        }
+        if !separate.isEmpty { try takeCertificates(of: separate) }
+        guard isOutdated else { return }
+        try moveChallenges()
+        var list = try SiteList(nginx)
+        list.format = SiteList.currentFormat
+        try list.save(nginx, in: Transaction(nginx.server))
+        try observer.refresh()
+    }
+
+    /// A key with one certificate gets one file for both, which can follow the stored chain. Several certificates get copies.
+    private func takeCertificates(of sites: [Site]) throws {
+        var list = try SiteList(nginx)
+        var files = SiteFiles(nginx, list)
+        let configuration = nginx.configuration
+        let positions = Dictionary(zip(list.sites.map(\.name), 0...)) { first, _ in first }
+        let ordinals = configuration.serverOrdinals
+        var contents: [String: [UInt8]] = [:]
+        var servers: Set<Int> = []
+        for site in sites {
+            guard let index = site.entry.flatMap({ positions[$0.name] }) else { continue }
+            let chain = try CertificateChain(file: site.certificateFile)
+            var entry = list.sites[index]
+            let isCombined = site.store != nil
+            let name = isCombined ? entry.combinedFile : "\(entry.name).\(chain.fingerprint.prefix(8)).crt"
+            try Deployment.checkContent(of: nginx.file(name))
+            let reference = isCombined ? try InputFile.read(site.keyFile, what: "the key reference").bytes : []
+            contents[nginx.file(name)] = try reference + chain.pem()
+            for block in observer.inventory.uses.sites(using: site.certificateFile).map(\.block) {
+                func lines(_ directive: String, with file: String) -> [NginxDirective] {
+                    configuration.directives(directive, in: configuration.blocks[block]).filter {
+                        configuration.resolve($0.value).realPath == file
+                    }
+                }
+                let keyLines = lines("ssl_certificate_key", with: site.keyFile)
+                guard !keyLines.isEmpty else { continue }
+                for line in lines("ssl_certificate", with: site.certificateFile) + (isCombined ? keyLines : []) {
+                    try files.point(line, to: name, &entry).map { Output.note("\($0). Update any template") }
+                }
+                if let ordinal = ordinals[block] { servers.insert(ordinal) }
+            }
+            entry.files = (entry.files + [name]).unique
+            if isCombined { entry.certificate = chain.fingerprint }
+            list.sites[index] = entry
+        }
+        list.editedFiles = (list.editedFiles + files.editor.files.map(\.realPath)).unique
+        var handshakes = SiteHandshakes(nginx, blocks: servers)
+        try Transaction.run(nginx) { transaction in
+            try list.save(nginx, in: transaction)
+            for (path, content) in contents { try transaction.write(content, to: path) }
+            try files.editor.apply(in: transaction)
+            try transaction.testAndReload(nginx)
+            try handshakes.verify(nginx)
+        }
+        try observer.refresh()
+    }
+
+    /// The webroot was in kmsctl's directory, which hardening guides close to the workers. The names were in /run.
+    private func moveChallenges() throws {
+        let old = observer.challenge.installed
+        let state = observer.inventory.sites.compactMap(\.renewal).first?.stateDirectory
+        let challenge = HTTPChallenge(nginx, stateDirectory: state, keepsWebroot: old.webroot.map(nginx.owns) != true)
+        var new = challenge.snippet(withWebroot: old.webroot != nil, renewers: nil)
+        new.nameDirectories = old.nameDirectories.map { challenge.names.directory(of: $0.fileName) }.unique
+        guard new.webroot != old.webroot || new.nameDirectories != old.nameDirectories else { return }
+        let names = old.nameDirectories.map { ($0.fileName, Set(challenge.names.entries(of: $0))) }
+        try challenge.names.set(Dictionary(names) { $0.union($1) })
+        try Transaction.run(nginx) { transaction in
+            try challenge.write(new, in: transaction)
+            try transaction.testAndReload(nginx)
+        }
+    }
+}
