@@ -1,97 +1,36 @@
 """Decides which names get a server block from the playbook. It runs on the web server, and changes nothing.
 
 The arguments are the path of nginx.conf, and each site as JSON: its `names`, and its `rows` of `kmsctl site list`.
-It reads the files itself, because `nginx -T` prints nothing while a certificate file is missing.
 """
 
 from __future__ import annotations
 
-import glob
 import json
 import os
 import re
 import socket
+import subprocess
 import sys
-from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 # The first line of site.conf.j2.
 MARK = "# Written by the playbook of kms-pkcs11"
-# The first release wrote this text, without the mark.
-UNMARKED = """server { include /etc/nginx/kms/acme-challenge.inc; listen 80; server_name NAME;
-    return 301 https://$host$request_uri; }
-    server { include /etc/nginx/kms/acme-challenge.inc; listen 443 ssl; server_name NAME;
-    ssl_certificate FILE; ssl_certificate_key FILE; ssl_ciphers HIGH:!aNULL:!kRSA; root /var/www/html; }"""
-QUOTED = r""""(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'"""
-TOKEN = re.compile(rf"#[^\n]*|{QUOTED}|[;{{}}]|(?:\\.|\$\{{|[^\s;{{])+", re.DOTALL)
-LUA_TOKEN = re.compile(rf"(?:--)?\[(=*)\[.*?\]\1\]|--[^\n]*|{QUOTED}|[{{}}]", re.DOTALL)
 
 
 @dataclass
-class Directive:
-    name: str
-    arguments: list[str]
-    file: str
-    children: list[Directive] = field(default_factory=list)
+class Server:
+    """A block of `kmsctl nginx blocks`."""
 
-    def all(self, name: str) -> list[Directive]:
-        return [child for child in self.children if child.name == name]
-
-    def values(self, name: str) -> list[str]:
-        return [argument for child in self.all(name) for argument in child.arguments]
+    names: list[str]
+    listen: list[list[str]]
+    certificates: list[str]
+    file: str = ""
 
 
 def read(path: str) -> str:
     return Path(path).read_text(encoding="utf-8", errors="replace")
-
-
-def tokens(text: str) -> Iterator[str]:
-    """The words and punctuation of a configuration file, without comments and Lua code."""
-    position, is_lua = 0, False
-    while found := TOKEN.search(text, position):
-        token, position = found[0], found.end()
-        if token == "{" and is_lua:
-            depth = 1
-            while depth and (found := LUA_TOKEN.search(text, position)):
-                depth += {"{": 1, "}": -1}.get(found[0], 0)
-                position = found.end()
-            token = ";"
-        is_lua = token.endswith("_by_lua_block") or (is_lua and token != ";")
-        if not token.startswith("#"):
-            yield token
-
-
-def unquoted(word: str) -> str:
-    return re.sub(r"""\\(["'\\])""", r"\1", word[1:-1] if word[0] in "\"'" else word)
-
-
-def parse(path: str, folder: str, parents: tuple[str, ...] = ()) -> list[Directive]:
-    """The directives of a file. Each `include` gets an absolute path, and is followed by what it includes."""
-    if path in parents:
-        sys.exit(f"{path} includes itself.")
-    levels: list[list[Directive]] = [[]]
-    words: list[str] = []
-    for token in tokens(read(path)):
-        if token not in (";", "{", "}"):
-            words.append(unquoted(token))
-        elif token == "}" and len(levels) > 1 and not words:
-            levels.pop()
-        elif token == "}" or not words:
-            sys.exit(f'{path} has an unexpected "{token}".')
-        else:
-            directive, words = Directive(words[0], words[1:], path), []
-            levels[-1].append(directive)
-            if token == "{":
-                levels.append(directive.children)
-            elif directive.name == "include" and directive.arguments:
-                directive.arguments = [os.path.join(folder, directive.arguments[0])]
-                for file in filter(os.path.isfile, sorted(glob.glob(directive.arguments[0]))):
-                    levels[-1] += parse(file, folder, (*parents, path))
-    if words or len(levels) > 1:
-        sys.exit(f"{path} ends inside a directive.")
-    return levels[0]
 
 
 def matches(pattern: str, name: str) -> bool:
@@ -107,63 +46,57 @@ def matches(pattern: str, name: str) -> bool:
     return name.startswith(pattern[:-1]) if pattern.endswith(".*") else name == pattern
 
 
-def listeners(server: Directive) -> dict[str, list[str]]:
+def listeners(server: Server) -> dict[str, list[str]]:
     """The parameters of each `listen`, by its address. A port of all IPv4 addresses is only the number."""
-    found = [directive.arguments for directive in server.all("listen") if directive.arguments] or [["80"]]
+    found = [words for words in server.listen if words] or [["80"]]
     return {re.sub(r"^(\*|0\.0\.0\.0):", "", words[0]): words[1:] for words in found if "quic" not in words}
 
 
 class Configuration:
     def __init__(self, path: str):
         self.folder = os.path.dirname(path)
-        main = Directive("", [], path, parse(path, self.folder))
-        if not main.all("http"):
-            sys.exit(f"{path} has no http block.")
-        self.http = main.all("http")[0]
-        self.servers = self.http.all("server")
-        self.defaults: dict[str, Directive] = {}
+        result = subprocess.run(["kmsctl", "nginx", "blocks", "--nginx-conf", path], stdout=subprocess.PIPE)
+        if result.returncode != 0:
+            sys.exit(result.returncode)
+        blocks = json.loads(result.stdout)
+        self.includes: list[str] = blocks["includes"]
+        self.servers = [Server(**server) for server in blocks["servers"]]
+        self.defaults: dict[str, Server] = {}
         for server in self.servers:
             for address, parameters in listeners(server).items():
                 if address not in self.defaults or {"default_server", "default"} & set(parameters):
                     self.defaults[address] = server
 
-    def path_for(self, name: str, certificates: list[str]) -> str:
+    def path_for(self, name: str) -> str:
         """The site's file. NGINX reads a new one last, because the first block of a port is its default server."""
         earlier = f"{self.folder}/conf.d/{name}.conf"
-        if os.path.isfile(earlier):
-            text = read(earlier)
-            unmarked = [UNMARKED.replace("NAME", name).replace("FILE", file).split() for file in certificates]
-            if text.startswith(MARK) or text.split() in unmarked:
-                return earlier
+        if os.path.isfile(earlier) and read(earlier).startswith(MARK):
+            return earlier
         file = f"zz-kms-{name.replace('*', '_')}.conf"
-        patterns = [os.path.split(pattern) for pattern in self.http.values("include")]
+        patterns = [os.path.split(pattern) for pattern in self.includes]
         paths = [f"{folder}/{file}" for folder, files in patterns if files in ("*", "*.conf") and os.path.isdir(folder)]
         if not paths:
             sys.exit(f"The http block includes no folder for {name}. Add `include {self.folder}/conf.d/*.conf;`.")
         return next(filter(os.path.exists, paths), paths[-1])
 
-    def defaults_with(self, certificates: list[str]) -> list[Directive]:
+    def defaults_with(self, certificates: list[str]) -> list[Server]:
         """The default servers on port 443 that have one of these certificates, and so serve all of its names."""
         return [
             server
             for address, server in self.defaults.items()
-            if address.rpartition(":")[2] == "443"
-            and any(
-                os.path.join(self.folder, file) in certificates
-                for file in server.values("ssl_certificate") or self.http.values("ssl_certificate")
-            )
+            if address.rpartition(":")[2] == "443" and any(file in certificates for file in server.certificates)
         ]
 
 
-def has_name(server: Directive, name: str, port: str) -> bool:
-    return port in listeners(server) and bool({name, f".{name}"} & {*map(str.lower, server.values("server_name"))})
+def has_name(server: Server, name: str, port: str) -> bool:
+    return port in listeners(server) and bool({name, f".{name}"} & {*map(str.lower, server.names)})
 
 
 def plan(configuration: Configuration, site: dict[str, Any], notes: list[str]) -> dict[str, Any] | None:
     """What site.conf.j2 needs for one site, or None if the site's file stays as it is."""
     rows = [row for row in site["rows"] if "serial" in row]
     certificates = [f"/etc/nginx/kms/{row['key']}.pem" for row in rows]
-    path = configuration.path_for(site["names"][0], certificates)
+    path = configuration.path_for(site["names"][0])
     own = [server for server in configuration.servers if server.file == path]
     others = [server for server in configuration.servers if server.file != path]
     # A KMS that has lost the certificate must not take the site down.
@@ -171,11 +104,11 @@ def plan(configuration: Configuration, site: dict[str, Any], notes: list[str]) -
         return None
     names: dict[str, list[str]] = {"80": [], "443": []}
     for name in site["names"]:
-        if any(name in server.values("server_name") for server in own):
+        if any(name in server.names for server in own):
             # A block that is already in use gives way only to one with the same name and port.
             rivals = {port: [server for server in others if has_name(server, name, port)] for port in names}
         else:
-            serving = [server for server in others if any(matches(x, name) for x in server.values("server_name"))]
+            serving = [server for server in others if any(matches(x, name) for x in server.names)]
             if any(name in row["names"] for row in rows):
                 serving += [server for server in configuration.defaults_with(certificates) if server.file != path]
             rivals = dict.fromkeys(names, serving)
