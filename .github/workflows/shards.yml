@@ -10,7 +10,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        shard: [unit, kmsctl, backends, module, clients, sites, fleet, debian13, debian-testing, old-openssl, platforms, dsm, nginx, delivery, console, kmsd]
+        shard: [unit, kmsctl, backends, module, clients, sites, fleet, debian13, debian-testing, old-openssl, platforms, dsm, nginx, delivery, console, kmsd, openssl4]
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:

@@ -34,6 +34,26 @@ struct SignatureLimitTests {
         #expect(rig.backend.state.withLock { $0.signatures.count } == 2)
     }
 
+    @Test func pausedSignaturesKeepToTheRate() async throws {
+        let rig = try Rig {
+            $0.maxSignaturesPerSecond = 1
+            $0.deadlineMilliseconds = 40
+            $0.keepReadySeconds = 0
+            $0.batchesSignatures = false
+        }
+        let key = try rig.pair(token: true).privateKey
+        let (results, sink) = AsyncStream.makeStream(of: CK_RV.self)
+        let began = ContinuousClock.now
+        try #require(
+            BackgroundTask.begin {
+                for _ in 1...8 {
+                    sink.yield(result { _ = try rig.session.sign(TestMechanism(CKM_ECDSA_SHA256), key, [1]) })
+                }
+            })
+        let signed = await results.prefix(8).reduce(0) { $1 == CKR_OK ? $0 + 1 : $0 }
+        #expect((1...2 + Int(began.duration(to: .now).components.seconds)).contains(signed))
+    }
+
     @Test(arguments: [1, 2])
     func pausedSignaturesKeepToTheConcurrencyLimit(limit: Int) async throws {
         let rig = try Rig {

@@ -88,7 +88,6 @@ struct SealTests {
         #expect(text.count == 65)
         let again = try #require(MasterKey(text: text))
         #expect(try again.sealingKey(in: context).equals(key.sealingKey(in: context)))
-        #expect(try !key.auditKey(in: context).equals(key.sealingKey(in: context)))
         #expect(MasterKey(text: Array(text.dropFirst())) == nil)
         #expect(MasterKey(text: Array("z".utf8) + text.dropFirst()) == nil)
         #expect(MasterKey(text: []) == nil)

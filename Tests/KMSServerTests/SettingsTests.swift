@@ -148,7 +148,7 @@ struct SettingsTests {
             ("[tls]\nkey = \"x\"\n", ":2: tls.certificate and tls.key must be used together"),
             ("[metrics]\nlisten = \"0.0.0.0:9464\"\n", ":2: metrics.listen must be 127.0.0.1:PORT"),
             ("[metrics]\nlisten = \"10.1.2.3:9464\"\n", ":2: metrics.listen must be 127.0.0.1:PORT"),
-            ("listen = \n", ":1: "), ("[limits\n", ":1: "), ("\u{0}", "NUL"),
+            ("listen = \n", ":1: "), ("[limits\n", ":1: "), ("\u{0}", "is not UTF-8 text"),
         ])
     func mistakes(file: String, complaint: String) {
         #expect(SettingsTests.complaint(file).contains(complaint))

@@ -1,5 +1,6 @@
 import KMSModel
 import KMSStore
+import KMSSupport
 import Testing
 
 @Suite("Text forms")
@@ -8,10 +9,10 @@ struct TextFormTests {
     func base64() throws {
         let bytes: [UInt8] = [0xFB, 0xEF, 0xFF, 0x00]
         for text in ["++//AA==", "--__AA==", "++//AA", "--__AA"] {
-            #expect(KMSStore.Base64.decode(text).map(Array.init) == bytes)
+            #expect(Base64URL.decode(text).map(Array.init) == bytes)
         }
-        #expect(KMSStore.Base64.urlEncode(bytes) == "--__AA")
-        #expect(KMSStore.Base64.decode("not base64!") == nil)
+        #expect(Base64URL.text(bytes) == "--__AA")
+        #expect(Base64URL.decode("not base64!") == nil)
     }
 
     @Test("times are written and read as the API has them")

@@ -17,7 +17,7 @@ struct KeyMoveTests {
     }
 
     @Test(arguments: [
-        (SimulatedServer.Kind.joined, "sync cannot move"), (.adopted, "sync cannot move"),
+        (SimulatedServer.Kind.joined, "sync cannot move"),
         (.adoptedWithRenewal, "is not the key's name"),
     ])
     func onlyASiteOfThisServerMovesToAKeysOwnName(kind: SimulatedServer.Kind, cause: String) throws {

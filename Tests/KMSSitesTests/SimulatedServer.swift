@@ -23,6 +23,7 @@ final class SimulatedServer {
     }
 
     let kind: Kind
+    private var hasOwnKeyFile = false
     let clock: ManualClock
     let kms: MemoryKMS
     var isKMSUp = true
@@ -53,8 +54,10 @@ final class SimulatedServer {
     private var onCall: () -> Void = {}
 
     /// - Parameter other: a server whose KMS, CA, clock and stored chain it shares.
-    init(_ kind: Kind, isListed: Bool, beside other: SimulatedServer? = nil) throws {
+    /// - Parameter hasOwnKeyFile: as release 0.2.0 has adopted, with only the key's line.
+    init(_ kind: Kind, isListed: Bool, beside other: SimulatedServer? = nil, hasOwnKeyFile: Bool = false) throws {
         self.kind = kind
+        self.hasOwnKeyFile = hasOwnKeyFile
         clock = other?.clock ?? ManualClock()
         kms = try other?.kms ?? MemoryKMS()
         kms.hasPagedInventory = isListed
@@ -68,7 +71,7 @@ final class SimulatedServer {
         let reference = try #require(try kms.view(kms.key("www")).reference())
         try folder.write(pem, to: "www.crt")
         try folder.write(kms.versions[0].pem().text, to: "www.key")
-        try folder.write(kind == .adopted ? reference : reference + pem, to: keyFile)
+        try folder.write(hasOwnKeyFile ? reference : reference + pem, to: keyFile)
         if kind == .adoptedWithRenewal { try folder.write(pem, to: "kms/www.crt") }
         if [.deployed, .joined].contains(kind) { kms.stored = chain } else { try writeList(adopting: chain) }
         try configure(usesKMS: true)
@@ -90,13 +93,13 @@ final class SimulatedServer {
 
     func path(_ name: String) -> String { folder.path.realPath + "/" + name }
 
-    private var keyFile: String { kind == .deployed ? "kms-www.pem" : kind == .adopted ? "kms/www.key" : "kms/www.pem" }
+    private var keyFile: String { kind == .deployed ? "kms-www.pem" : hasOwnKeyFile ? "kms/www.key" : "kms/www.pem" }
 
     /// Writes nginx.conf as a template would, from before or after the adoption.
     func configure(usesKMS: Bool) throws {
         self.usesKMS = usesKMS
         let key = usesKMS ? keyFile : "www.key"
-        let certificate = usesKMS && kind != .adopted ? keyFile : "www.crt"
+        let certificate = usesKMS && !hasOwnKeyFile ? keyFile : "www.crt"
         let server =
             "listen 127.0.0.1:1 ssl; server_name www.example.com; ssl_certificate \(certificate); ssl_certificate_key \(key);"
         try folder.write("pid \(path("pid")); events {} http { server { \(server) } }", to: "nginx.conf")
@@ -104,11 +107,13 @@ final class SimulatedServer {
 
     private func writeList(adopting chain: CertificateChain) throws {
         let digest = Hex.encode(try Digest.hash(chain.publicKeyInfo, .sha256, in: TestContext.get()))
-        let lines = ["ssl_certificate_key": "www.key", "ssl_certificate": kind == .adopted ? nil : "www.crt"]
-        let edits: [[String: Any]] = lines.compactMapValues(\.self).map { directive, file in
-            [
+        let lines = ["ssl_certificate_key": "www.key", "ssl_certificate": hasOwnKeyFile ? nil : "www.crt"]
+        let edits: [[String: Any]] = try lines.compactMapValues(\.self).map { directive, file in
+            let content = try Array(Data(contentsOf: URL(filePath: path("www.crt"))))
+            let original = Hex.encode(try Digest.hash(content, .sha256, in: TestContext.get()))
+            return [
                 "file": path("nginx.conf"), "directive": directive, "ordinal": 0, "target": keyFile.fileName,
-                "original": file, "source": path(file),
+                "original": file, "source": path(file), "certificateDigest": String(decoding: original, as: UTF8.self),
             ]
         }
         var site: [String: Any] = [
@@ -116,13 +121,16 @@ final class SimulatedServer {
             "hosts": ["www.example.com"],
             "files": [keyFile.fileName], "edits": edits, "disabledFiles": [], "isPending": false,
         ]
+        if kind == .adopted, !hasOwnKeyFile { site["certificate"] = chain.fingerprint }
         if kind == .adoptedWithRenewal {
             site["renewal"] = [
                 "server": server, "email": "a@example.com", "legoOptions": [], "variables": [:],
                 "stateDirectory": path("acme"),
             ]
         }
-        try JSONSerialization.data(withJSONObject: ["format": 1, "sites": [site], "editedFiles": []]).write(
+        try JSONSerialization.data(withJSONObject: [
+            "format": hasOwnKeyFile ? 1 : 2, "sites": [site], "editedFiles": [],
+        ]).write(
             to: URL(filePath: path("kms/sites.json")))
     }
 

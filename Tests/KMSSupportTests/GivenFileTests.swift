@@ -49,35 +49,48 @@ final class GivenFileTests {
     }
 }
 
+extension GivenFile {
+    static func saved(_ bytes: some Sequence<UInt8>, _ read: (inout GivenFile) throws -> Void) throws {
+        let path = NSTemporaryDirectory() + "given-text-" + UUID().uuidString
+        try Data(bytes).write(to: URL(filePath: path))
+        defer { unlink(path) }
+        var file = try GivenFile(path: path)
+        try read(&file)
+    }
+}
+
 @Suite("Text that somebody wrote")
 struct GivenTextTests {
-    private let text = "first = 1\nsecond = \"für uns €\"\n"
+    private let text = "first = 1\nsecond = \"für uns € \u{1F511}\"\n"
 
     @Test(
-        "is the same in every encoding that can be told from others",
+        "is the same however Notepad and PowerShell save it",
         arguments: [
             (String.Encoding.utf8, [UInt8]()), (.utf8, [0xEF, 0xBB, 0xBF]), (.utf16LittleEndian, [0xFF, 0xFE]),
-            (.utf16BigEndian, [0xFE, 0xFF]), (.utf16LittleEndian, []),
+            (.utf16BigEndian, [0xFE, 0xFF]),
         ], ["\n", "\r", "\r\n"])
     func encodings(form: (encoding: String.Encoding, mark: [UInt8]), end: String) throws {
         let written = text.replacingOccurrences(of: "\n", with: end)
-        let bytes = try #require(written.data(using: form.encoding))
-        let read = String(decoding: try GivenText.utf8(form.mark + bytes), as: UTF8.self)
-        #expect(read == (end == "\r" ? text : written))
+        try GivenFile.saved(form.mark + #require(written.data(using: form.encoding))) {
+            let read = try $0.text()
+            #expect(read == Secret(end == "\r" ? text : written))
+        }
     }
 
-    @Test("is named with its line when it is in another one")
-    func others() throws {
-        let windows = try #require(text.data(using: .windowsCP1252))
-        for (bytes, line, remedy) in [
-            (Array(windows), 2, "save the file as UTF-8"), (Array("a\n\nb\u{0}".utf8), 3, "is this a text file?"),
-        ] {
-            do throws(GivenText.Failure) {
-                _ = try GivenText.utf8(bytes)
-                Issue.record("accepted")
-            } catch {
-                #expect(error.line == line && error.remedy == remedy)
-            }
+    @Test(arguments: [(String.Encoding.windowsCP1252, "WINDOWS-1252"), (.utf16LittleEndian, "UTF-16")])
+    func anotherEncodingGetsTheCommandThatConvertsIt(encoding: String.Encoding, name: String) throws {
+        try GivenFile.saved(#require("password".data(using: encoding)) + #require("ü".data(using: encoding))) { file in
+            let failure = #expect(throws: GivenFile.Failure.self) { try file.text() }
+            #expect(failure?.reason.contains("iconv -f \(name) -t UTF-8") == true)
+            #expect(SecretText.problem(file.takeContent())?.reason == failure?.reason)
         }
+    }
+
+    @Test func aPipeLosesItsMarkToo() throws {
+        let pipe = Pipe()
+        try pipe.fileHandleForWriting.write(contentsOf: [0xEF, 0xBB, 0xBF] + Array("word".utf8))
+        let path = "/dev/fd/\(pipe.fileHandleForReading.fileDescriptor)"
+        try pipe.fileHandleForWriting.close()
+        #expect(try GivenFile(path: path, pipes: .brief).text() == Secret("word"))
     }
 }

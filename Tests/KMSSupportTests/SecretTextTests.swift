@@ -8,42 +8,18 @@ import Testing
 
     private func read(_ bytes: some Sequence<UInt8>) throws -> SecretText { try SecretText(Secret(Array(bytes))) }
 
-    @Test(
-        "what is typed is what is read",
-        arguments: [
-            (String.Encoding.utf8, [UInt8]()), (.utf8, [0xEF, 0xBB, 0xBF]), (.utf16LittleEndian, [0xFF, 0xFE]),
-            (.utf16BigEndian, [0xFE, 0xFF]), (.utf16LittleEndian, []), (.utf16BigEndian, []), (.windowsCP1252, []),
-        ], ["", "\n", "\r\n", "\n\n", "\r", "\n \t\n"])
-    func encodings(form: (encoding: String.Encoding, mark: [UInt8]), end: String) throws {
-        let bytes = try #require((SecretTextTests.word + end).data(using: form.encoding))
-        let text = try read(form.mark + bytes)
-        #expect(text.secret.text == SecretTextTests.word)
-        #expect(text.isGuess == (form.encoding == .windowsCP1252))
-    }
+    @Test("what is typed is what is read", arguments: ["", "\n", "\r\n", "\n\n", "\r", "\n \t\n"])
+    func lineEnds(end: String) throws { #expect(try read((Self.word + end).utf8).secret.text == Self.word) }
 
-    @Test("white space and characters beyond the 16-bit ones are kept")
-    func kept() throws {
-        #expect(try read(" a b\t\u{1F511} \n".utf8).secret.text == " a b\t\u{1F511} ")
-        let utf16 = try #require(" \u{1F511}\n".data(using: .utf16LittleEndian))
-        #expect(try read([0xFF, 0xFE] + utf16).secret.text == " \u{1F511}")
-    }
-
-    @Test("every byte of Windows-1252 is what Foundation says")
-    func windows1252() {
-        for byte in UInt8(0x80)...0xFF {
-            // With a letter behind it, so that the two are no character of UTF-8.
-            let expected = String(bytes: [byte, 0x61], encoding: .windowsCP1252)
-            #expect((try? read([byte, 0x61]))?.secret.text == expected)
-        }
-    }
+    @Test("white space is kept")
+    func kept() throws { #expect(try read(" a b\t\u{1F511} \n".utf8).secret.text == " a b\t\u{1F511} ") }
 
     @Test("what nobody could type is refused")
     func refused() {
         for (bytes, expected) in [
-            ([], SecretTextError.empty), (Array("\r\n\n".utf8), .empty), ([0xEF, 0xBB, 0xBF], .empty),
-            (Array("one\ntwo\n".utf8), .severalLines), (Array("one\u{1B}[A".utf8), .notText), ([0, 1, 2], .notText),
-            (Array("not\u{0}text\u{1}\u{2}".utf8), .notText),
-            ([0xFF, 0xFE, 0x61], .notText), ([0xFF, 0xFE, 0x00, 0xD8], .notText), ([0x61, 0x81], .notText),
+            ([], SecretTextError.empty), (Array("\r\n\n".utf8), .empty), (Array("one\ntwo\n".utf8), .severalLines),
+            (Array("one\u{1B}[A".utf8), .noWord), ([0, 1, 2], .notUTF8(hasNUL: true)),
+            ([0x61, 0x81], .notUTF8(hasNUL: false)),
         ] as [([UInt8], SecretTextError)] {
             #expect(throws: expected) { try read(bytes) }
         }
@@ -52,7 +28,9 @@ import Testing
     @Test("what earlier versions took a file for comes after the text")
     func readings() {
         func readings(_ bytes: [UInt8]) -> [[UInt8]] {
-            SecretText.readings(of: Secret(bytes)).map { $0.withBytes { Array($0) } }
+            var found: [Secret] = []
+            try? GivenFile.saved(bytes) { found = SecretText.readings(of: &$0).readings }
+            return found.map { $0.withBytes { Array($0) } }
         }
         let plain = Array("password".utf8)
         #expect(readings(plain + [0x0D, 0x0A]) == [plain])
@@ -67,7 +45,7 @@ import Testing
         for line in ["“Geheim”", "„Geheim“", "«Geheim»", "‚Geheim‘", "Geheim\u{A0}", "\u{A0} 'Geheim'"] {
             let text = try read(line.utf8)
             #expect(text.secret.text == line && text.hasWrapping)
-            #expect(SecretText.readings(of: Secret(Array(line.utf8))).last?.text == "Geheim")
+            #expect(SecretText.readings(of: Secret(line), bytes: Secret(line)).last?.text == "Geheim")
         }
         for line in ["“", "”“", "Geheim”", "“Geheim\""] { #expect(try !read(line.utf8).hasWrapping) }
     }
@@ -78,7 +56,7 @@ import Testing
     func wrapping(line: String) throws {
         let text = try read((line + "\n").utf8)
         #expect(text.secret.text == line && text.hasWrapping)
-        #expect(SecretText.readings(of: Secret(line)).map(\.text) == [line, "word"])
+        #expect(SecretText.readings(of: Secret(line), bytes: Secret(line)).map(\.text) == [line, "word"])
         #expect(
             try !read("two words".utf8).hasWrapping && !read("\"".utf8).hasWrapping && !read("'a\"".utf8).hasWrapping)
     }
@@ -90,21 +68,18 @@ import Testing
             "\u{201C}a1+/b2==\u{201D}", "\u{FEFF}a1+/b2==", "a1+/\u{200B}b2==\u{A0}", "\t a1+/ b2== \n\n",
         ])
     func word(text: String) throws {
-        for encoding in [String.Encoding.utf8, .utf16LittleEndian, .utf16BigEndian] {
-            let bytes = try #require(text.data(using: encoding))
-            #expect(try SecretText.word(Secret(Array(bytes))).text == "a1+/b2==")
-        }
+        #expect(try SecretText.word(Secret(text)).text == "a1+/b2==")
     }
 
     @Test("what is no word is refused")
     func noWord() {
         for (text, expected) in [
             ("", SecretTextError.empty), (" \n\u{FEFF}", .empty), ("\"\"", .empty), ("a\u{1B}[A", .noWord),
-            ("ab\u{0}", .noWord),
+            ("ab\u{0}", .notUTF8(hasNUL: true)),
         ] as [(String, SecretTextError)] {
             #expect(throws: expected) { try SecretText.word(Secret(text)) }
         }
-        #expect(throws: SecretTextError.noWord) { try SecretText.word(Secret([0x61, 0xFC])) }
+        #expect(throws: SecretTextError.notUTF8(hasNUL: false)) { try SecretText.word(Secret([0x61, 0xFC])) }
     }
 
     @Test(arguments: [

@@ -52,37 +52,28 @@ struct KeyFileFormTests {
         TextForm("one line without spaces") { (pem: String) in pem.replacing("\n", with: "") },
         TextForm("escaped line ends") { (pem: String) in pem.replacing("\n", with: "\\n") },
         TextForm("JSON") { (pem: String) in
-            #"{"other": 1, "value": "\#(pem.replacing("\n", with: "\\n").replacing("/", with: "\\/"))"}"#
+            #"{"other": 1, "value": "\#(pem.replacing("\n", with: "\\n"))"}"#
         },
-        TextForm("source code", eachLine: { #"    "\#($0)\n""# }),
-        TextForm("quoted in a mail", eachLine: { "> \($0)" }),
         TextForm("a mail") { (pem: String) in
             "-----BEGIN FORWARDED MESSAGE-----\n----------\nHere it is:\n\(pem)-- \nMe\n"
         },
         TextForm("an export of PKCS #12") { (pem: String) in "Bag Attributes\n  friendlyName: x\n\(pem)trailing text\n"
         },
-        TextForm("lowercase boundaries", eachLine: { $0.hasPrefix("-----") ? $0.lowercased() : String($0) }),
-        TextForm("dashes of a word processor") { (pem: String) in pem.replacing("-----", with: "\u{2014}\u{2013}") },
+        TextForm("a comment in Windows-1252", bytes: { [0x23, 0xFC, 0x0A] + $0.utf8 }),
+        TextForm("a block that is commented out") { (pem: String) in "# -----BEGIN CERTIFICATE-----\n# AA\n" + pem },
         TextForm("CR LF") { (pem: String) in pem.replacing("\n", with: "\r\n") },
         TextForm("CR") { (pem: String) in pem.replacing("\n", with: "\r") },
         TextForm("no last line end") { (pem: String) in String(pem.dropLast()) },
         TextForm("byte order mark") { (pem: String) in "\u{FEFF}\(pem)" },
         TextForm("UTF-16 with a mark", bytes: { utf16("\u{FEFF}\($0)") }),
         TextForm("UTF-16, big-endian", bytes: { utf16("\u{FEFF}\($0)", isBigEndian: true) }),
-        TextForm("UTF-16 without a mark", bytes: { utf16($0.replacing("\n", with: "\r\n")) }),
         TextForm("base64 without boundaries") { (pem: String) in base64(pem).joined() },
         TextForm("wrapped base64 without boundaries") { (pem: String) in base64(pem).joined(separator: "\n") + "\n" },
         TextForm("escaped CR LF in quotes") { (pem: String) in "\"" + pem.replacing("\n", with: "\\r\\n") + "\"" },
-        TextForm("escaped twice") { (pem: String) in "KEY=" + pem.replacing("\n", with: "\\\\n") },
-        TextForm("JSON with Unicode escapes") { (pem: String) in
-            pem.replacing("\n", with: "\\u000a").replacing("+", with: "\\u002B").replacing("=", with: "\\u003d")
-        },
         TextForm("base64 of PEM") { (pem: String) in encoded(pem.utf8) },
         TextForm("wrapped base64 of PEM") { (pem: String) in encoded(pem.utf8, width: 76, lineEnd: "\r\n") },
-        TextForm("base64 of PEM in quotes") { (pem: String) in "'\(encoded(pem.utf8))'\n" },
         TextForm("base64 of PEM, as echo $KEY writes it") { (pem: String) in encoded(pem.utf8, width: 76, lineEnd: " ")
         },
-        TextForm("base64 of PEM in UTF-16") { (pem: String) in encoded(utf16("\u{FEFF}\(pem)")) },
         TextForm("base64 of PEM, twice") { (pem: String) in encoded(encoded(pem.utf8).utf8) },
     ]
 
@@ -104,7 +95,11 @@ struct KeyFileFormTests {
     }
 
     private static func read(_ bytes: [UInt8]) throws -> KeyFile {
-        try KeyFile(Secret(bytes), in: try TestContext.get())
+        let path = NSTemporaryDirectory() + "key-file-" + UUID().uuidString
+        try Data(bytes).write(to: URL(filePath: path))
+        defer { unlink(path) }
+        var file = try GivenFile(path: path)
+        return try KeyFile(file.takeContent(), in: try TestContext.get())
     }
 
     /// The private keys of a file in PKCS #8, whatever form they had.
@@ -140,6 +135,41 @@ struct KeyFileFormTests {
         let certificate = try Self.convert("cert", "x509 -outform DER")
         #expect(file.certificates == [certificate, certificate] && file.others == ["EC PARAMETERS"])
         #expect(try Self.keys(file) == ["ec", "rsa"].map(Self.sample))
+    }
+
+    @Test(arguments: [
+        (TextForm("quoted in a mail", eachLine: { "> \($0)" }), "PEM block 2 is not base64"),
+        (
+            TextForm("a word processor") { (pem: String) in pem.replacing("-----", with: "\u{2014}\u{2013}") },
+            "plain hyphens"
+        ),
+    ])
+    func aDamagedSecondBlockIsNamed(_ form: TextForm, _ cause: String) throws {
+        let pem = try Self.sample("cert")
+        let text = pem + form.save(String(decoding: pem, as: UTF8.self))
+        #expect(#expect(throws: KeyFileError.self) { try Self.read(text) }?.reason.contains(cause) == true)
+    }
+
+    @Test func utf16WithoutAMarkGetsTheCommandThatConvertsIt() throws {
+        let bytes = Self.utf16(String(decoding: try Self.sample("cert"), as: UTF8.self))
+        let failure = #expect(throws: KeyFileError.self) { try Self.read(bytes) }
+        #expect(failure?.remedy(for: "a")?.contains("iconv -f UTF-16 -t UTF-8 a") == true)
+    }
+
+    @Test func exportsOfWindowsAndGnuTLSAreRead() throws {
+        let openssl = try Program()
+        try openssl.write(try Self.sample("cert") + Self.sample("rsa"), to: "in")
+        let der = try Self.convert("cert", "x509 -outform DER")
+        let bundle = try openssl("crl2pkcs7", "-nocrl", "-certfile", "in", "-outform", "DER")
+        for bytes in [bundle + [0, 0, 0, 0], der + [0x0A]] { #expect(try Self.read(bytes).certificates == [der]) }
+        #expect(throws: KeyFileError.self) { try Self.read(der + der) }
+        let pfx = try openssl("pkcs12", "-export", "-in", "in", "-passout", "pass:")
+        let armored = "-----BEGIN PKCS12-----\n\(Self.encoded(pfx, width: 64))\n-----END PKCS12-----\n"
+        for bytes in [pfx + [0, 0, 0], Array(armored.utf8)] {
+            var file = try Self.read(bytes)
+            try file.unlock(KeyFile.noPassphrase, in: TestContext.get())
+            #expect(try Self.keys(file) == [Self.sample("rsa")] && file.certificates == [der])
+        }
     }
 
     @Test("base64 of an unusable file is refused with the cause")

@@ -22,7 +22,7 @@ def make_dist(folder, architecture):
     (folder / "common").mkdir(parents=True)
     for name in (f"common/meta-kms-nginx_{VERSION}_all.deb", f"kms-pkcs11-{VERSION}-1.{architecture}.rpm"):
         (folder / name).write_text(architecture)
-    name = f"kms-pkcs11-{VERSION}" + ("" if architecture == "x86_64" else f"-{architecture}")
+    name = f"kms-pkcs11-{VERSION}-{architecture}"
     with tarfile.open(folder / f"{name}.tar.gz", "w:gz") as tarball:
         module = tarfile.TarInfo(f"{name}/files/usr/lib/kms-pkcs11/kms_pkcs11.so")
         module.size = len(architecture)

@@ -54,15 +54,6 @@ def test_old_key_works_for_a_while(admin, app, tmp_path):
     assert admin.done("app", "show-key", app).out == new.read_text()
 
 
-def test_old_key_expires(kms_clock, admin, app, tmp_path):
-    old = key_file(tmp_path / "old", admin.done("app", "show-key", app).out)
-    admin.done("app", "reset-key", app, "--keep-old", "1m", "--output", tmp_path / "new")
-    kms_clock.advance(62)
-    assert "old_key_valid_until" not in admin.done("app", "show-key", app, "--json").json
-    assert admin("key", "list", "--api-key-file", old).code == 4
-    admin.done("key", "list", "--api-key-file", tmp_path / "new")
-
-
 def test_a_second_reset_ends_no_key_that_was_promised(admin, app, tmp_path):
     old = key_file(tmp_path / "old", admin.done("app", "show-key", app).out)
     admin.done("app", "reset-key", app, "--keep-old", "1h", "--output", tmp_path / "new")

@@ -283,8 +283,8 @@ def test_a_certificate_that_ends_soon(doctor, kms, tmp_path):
     with TLSFront(certificate, key, kms.port) as front:
         outcome = doctor("--json", "--key", "p256-key", api_endpoint=f"https://localhost:{front.port}",
                          ca_certs_file=written(tmp_path / "ca.pem", ca.pem))  # fmt: skip
-    warning = next(step for step in outcome.json["steps"] if step["state"] == "warning")
-    assert outcome.code == 0 and warning["step"] == "tls" and "Renew that certificate" in warning["remedy"]
+    warning = next(step for step in outcome.json["steps"] if step["state"] == "failed")
+    assert outcome.code == 2 and warning["step"] == "tls" and "Renew that certificate" in warning["remedy"]
     assert f"{NOW + 5 * DAY:%Y-%m-%d}" in warning["detail"]
 
 

@@ -40,22 +40,18 @@ def kmsctl_login(binaries, kms, directory, file):
     )  # fmt: skip
 
 
-# How a file holds the word, and whether it has to be guessed.
 FORMS = {
-    "plain": (WORD.encode() + b"\n\n", False),
-    "mark": (codecs.BOM_UTF8 + WORD.encode() + b"\r\n", False),
-    "utf-16": (codecs.BOM_UTF16_LE + (WORD + "\r\n").encode("utf-16-le"), False),
-    "windows-1252": (WORD.encode("cp1252") + b"\r\n", True),
+    "plain": WORD.encode() + b"\n\n",
+    "mark": codecs.BOM_UTF8 + WORD.encode() + b"\r\n",
+    "utf-16": codecs.BOM_UTF16_LE + (WORD + "\r\n").encode("utf-16-le"),
 }
 
 
 @pytest.mark.parametrize("form", FORMS)
 def test_a_password_file_means_what_is_typed(binaries, new_kms, rest_client, tmp_path, form):
-    content, is_guess = FORMS[form]
-    file = secret_file(tmp_path / "password", content)
+    file = secret_file(tmp_path / "password", FORMS[form])
     kms = new_kms(initialize=False)
-    result = run(binaries.kmsd, "init", "--data", kms.data, "--admin-password-file", file)
-    assert (f"{file} is not UTF-8; the password in it was read as Windows-1252" in result.stderr.decode()) == is_guess
+    run(binaries.kmsd, "init", "--data", kms.data, "--admin-password-file", file)
     kms.start()
     assert login(kms, rest_client, WORD) == 200
     assert kmsctl_login(binaries, kms, tmp_path, file).returncode == 0
@@ -70,7 +66,7 @@ def test_the_password_can_come_from_standard_input(binaries, new_kms, rest_clien
 
 def test_a_password_that_nobody_could_type_is_refused(binaries, tmp_path):
     init = (binaries.kmsd, "init", "--data", tmp_path / "data")
-    for content, part in [(b"one line\nanother\n", "more than one line"), (b"not\x00text\x01\x02", "not text")]:
+    for content, part in [(b"one line\nanother\n", "more than one line"), (b"not\x00text\x01\x02", "not UTF-8 text")]:
         file = secret_file(tmp_path / "password", content)
         result = run(*init, "--admin-password-file", file, check=False)
         assert result.returncode == DATA and part in output_of(result), output_of(result)

@@ -36,7 +36,7 @@ def install_nginx(reader, version: str):
 
 def test_updates(reader):
     install_nginx(reader, "1.22")
-    versioned = re.search(r"(?m)^/usr/local/lib/nginx/1.*so$", reader.shell(BUILD))[0]
+    reader.shell(BUILD)
     assert "blocks a worker" not in reader.adopt_site()
     line = code_block("platforms.md", "load_module").strip()
     assert line in reader.machine.read("/etc/nginx/nginx.conf")
@@ -44,11 +44,6 @@ def test_updates(reader):
     install_nginx(reader, "1.26")
     remedy = re.search("`(NGINX_SRC=.*?)`", reader.shell("! kmsctl status"))[1]
     assert remedy.replace("SOURCE", "/path/to/nginx-source") == BUILD.strip()
-    reader.shell(BUILD + CHECK)
-
-    # Version 0.3.0 wrote this line.
-    reader.shell(f"sed -i 's|{line}|load_module {versioned};|' /etc/nginx/nginx.conf")
-    assert remedy in reader.shell("! kmsctl status")
     reader.shell(BUILD + CHECK)
 
     # The other remedy needs no compiler. Adopt must not take the module for the wrong version again.

@@ -80,15 +80,15 @@ def test_keys_of_nginx(site):
     real, hsm = real_key(site), convert(site.hardware_reference(RSA_KEY), "hsm.key")
     keys = "".join(f'ssl_certificate_key "{key}";\n' for key in (real, hsm, f"data:{real.read_text()}"))
 
-    def details(engine: str) -> dict[str, str]:
+    def details(engine: str) -> str:
         steps = doctor(site, "--nginx-conf", write(site.directory / "nginx.conf", engine + keys))
         assert real.read_text().splitlines()[1] not in str(steps)
-        return {step["subject"]: f"{step['state']}: {step['detail']}" for step in steps if step["step"] == "nginx"}
+        return "\n".join(f"{step['state']}: {step['detail']}" for step in steps if step["step"] == "nginx")
 
     found = details("ssl_engine cloudhsm;")
-    assert found[f"{real}, data:<redacted>"].startswith("warning: these are real private keys")
-    assert found[str(hsm)].startswith("ok: these HSM key references")
-    assert details("")[str(hsm)].startswith("warning: the kms-pkcs11 provider is not loaded")
+    assert f"warning: these are real private keys, not key references: {real}, data:<redacted>" in found
+    assert "ok: these HSM key references" in found and str(hsm) in found
+    assert "warning: the kms-pkcs11 provider is not loaded" in details("")
 
 
 def test_credentials_in_openssl_and_nginx(site):

@@ -259,15 +259,15 @@ def test_doctor(server):
     output = server("kmsctl doctor")
     has_key_file = server.kind not in ("units", "container")
     is_untested = server.kind != "cluster"
-    summary = "but 2 have a warning" if has_key_file and is_untested else "but one has a warning"
+    summary = "No step fails"
     assert ("kmsd test-backup" in output) == is_untested
-    assert summary in output and ("still on disk" in output) == has_key_file
+    assert summary in output and ("still has a site's key" in output) == has_key_file
     if not server.renews:
         assert "this machine does not renew it" in output
         return
     timer = TIMERS[server.kind]
     assert f"responds, in the environment of {timer}" in output
-    code, state = (0, "unscheduled") if server.kind == "units" else (2, "timer-stopped")
+    code, state = (2, "unscheduled") if server.kind == "units" else (2, "timer-stopped")
     assert f"[{state}]" in server(f"systemctl stop {timer}; kmsctl doctor", code)
     server(server.status(code)["remedy"].split("`")[1])
     # Only the shell would find lego, or reach the CA.

@@ -201,3 +201,13 @@ class Service:
 
     def text(self) -> str:
         return self.log.read_text(errors="replace") if self.log.exists() else ""
+
+
+def without_root(kmsctl, folder):
+    """A kmsctl that does not see itself as root. Root's lego runs as another user, who cannot enter a test's folder."""
+    if os.geteuid() != 0:
+        return kmsctl
+    wrapper = folder / "kmsctl-without-root"
+    wrapper.write_text(f'#!/bin/sh\nexec unshare --map-user=65534 --map-group=65534 {kmsctl} "$@"\n')
+    wrapper.chmod(0o755)
+    return wrapper

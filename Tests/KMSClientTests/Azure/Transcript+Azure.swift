@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import KMSBackend
 import KMSClient
+import KMSSupport
 import OpenSSLCrypto
 import Testing
 

@@ -171,7 +171,7 @@ struct AWSConfigurationTests {
             ("[default]\na = 1\n  aws_secret_access_key = canary", "config:3: this line is indented"),
             ("[default]\naws_secret_access_key =\n  canary", "config:3: expected key = value"),
             ("[ default ]\nregion = eu-west-1", "config:1: AWS's tools ignore this section; write [default]"),
-            ("[default]\n\0", "config:2: a NUL byte"),
+            ("[default]\n\0", "is not UTF-8 text"),
             ("[default]\nregion = eu-west-1 # Ireland", "config:2: region is \"eu-west-1 # Ireland\""),
             ("[default]\nregion = eu-west-1\naws_access_key_id =", "config:3: aws_access_key_id is empty"),
             ("[default]\nregion = eu-west-1\nuse_fips_endpoint = 1", "config:3: use_fips_endpoint must be true or"),

@@ -31,7 +31,6 @@ struct FortanixKeysByKeysTests {
 
     @Test(arguments: [
         (#""version":"9.0.0","api_version":"v1","product":"kmsd""#, true),
-        (#""version":"0.1.0","api_version":"v1""#, true),
         (#""version":"5.6.2919","api_version":"1.0.0-20200608""#, false),
         (#""version":"5.6.2919","api_version":"v1""#, false),
     ])

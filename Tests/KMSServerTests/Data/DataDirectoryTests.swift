@@ -55,8 +55,9 @@ struct DataDirectoryTests {
         expectFailure(.data, "restore did not finish", open)
         files["restore.unfinished"].remove()
         try open()
-        try directory.lock()
-        expectFailure(.unavailable, "already running") { try directory.lock() }
+        let lock = try directory.lock()
+        defer { lock.release() }
+        expectFailure(.unavailable, "already running") { _ = try directory.lock() }
         expectFailure(.unavailable, "already running") { try TLSKeyRotation.run(in: directory, masterKey: .init()) }
         expectFailure(.unavailable, "already running") {
             try MasterKeyRotation(directory, from: .init()) { _ in .file }

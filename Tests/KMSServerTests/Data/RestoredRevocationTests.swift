@@ -182,9 +182,9 @@ struct RestoredRevocationTests {
     func replacing() async throws {
         try await Self.run { stage in
             expectFailure(.cannotCreate, "--replace") { try stage.restore { $0.replaces = false } }
-            try stage.directory.lock()
+            let lock = try stage.directory.lock()
             expectFailure(.unavailable, "already running") { try stage.restore() }
-            stage.directory.unlock()
+            lock.release()
             let kept = try [stage.restore(), stage.restore()].compactMap(\.keptData)
             #expect(kept == ["-before", "-before-2"].map { stage.directory.path + $0 })
             for path in kept {

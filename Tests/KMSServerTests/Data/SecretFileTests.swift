@@ -32,7 +32,7 @@ struct SecretFileTests {
         let folder = try TestFile.temporaryFolder()
         defer { folder.remove() }
         let cases = [
-            ("one\ntwo\n", "more than one line"), ("a\u{1}b", "not text"),
+            ("one\ntwo\n", "more than one line"), ("a\u{1}b", "control characters"),
             (String(repeating: "a", count: 65_537), "contains only the password"), ("\n", "is empty"),
         ]
         for (text, words) in cases {

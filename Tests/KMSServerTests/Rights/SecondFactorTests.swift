@@ -181,7 +181,9 @@ struct SecondFactorTests {
             let password = try #require(try reset.setPassword(nil).generatedPassword).text
             let basic = TestKMS.basic("admin@localhost", password)
             try await kms.ask(.post, "/sys/v1/session/auth", as: basic).expect(401, "code is required")
-            expectFailure(.unavailable, "already running") { try reset.removeTOTP() }
+            try kms.directory.lock().holding {
+                expectFailure(.unavailable, "already running") { try reset.removeTOTP() }
+            }
             #expect(try await kms.records(#"The password of user "admin@localhost" was reset"#) == 1)
             kms.directory.unlock()
             _ = try MasterKeyRotation(kms.directory, from: MasterKeySource()) { _ in .file }.run()

@@ -163,20 +163,24 @@ struct AdoptionPlanTests {
     }
 
     /// An earlier release left `ssl_certificate` at the original file.
-    @Test func syncCompletesAPartialAdoptionOnlyForAllBlocks() throws {
-        let web = try SimulatedServer(.adopted, isListed: true)
-        let other = "server { listen 127.0.0.1:2 ssl; ssl_certificate www.crt; ssl_certificate_key www.key; } }"
-        let configuration = try String(contentsOfFile: web.path("nginx.conf"), encoding: .utf8).dropLast() + other
-        try Data(configuration.utf8).write(to: URL(filePath: web.path("nginx.conf")))
-        web.kms.stored = try web.issue()
-        let remains = try web.sync()?.failure?.message ?? ""
-        #expect(remains.contains("without the key reference, and would keep the old certificate"))
-        try web.configure(usesKMS: true)
+    @Test func theUpgradeCompletesAPartialAdoptionOnce() throws {
+        let web = try SimulatedServer(.adopted, isListed: true, hasOwnKeyFile: true)
+        func upgrade() throws { SiteUpgrade.run(try Observer(web.host())) }
         let key = try Data(contentsOf: URL(filePath: web.path("www.key")))
         try key.write(to: URL(filePath: web.path("kms/www.pem")))
-        #expect(try web.sync()?.failure != nil && web.files["kms/www.pem"] == key)
+        let before = web.files
+        try upgrade()
+        #expect(web.files.filter { !$0.key.contains("lock") } == before)
         try FileManager.default.removeItem(atPath: web.path("kms/www.pem"))
-        #expect(try web.sync()?.completed == .follow)
+        try upgrade()
+        web.kms.stored = try web.issue()
+        #expect(try web.sync()?.completed == .deploy && web.loaded?.der == web.kms.stored?.der)
+        let upgraded = try Data(contentsOf: URL(filePath: web.path("nginx.conf")))
+        // A template writes the old lines again.
+        try web.configure(usesKMS: true)
+        try upgrade()
+        #expect(try web.sync()?.status.state == .reverted)
+        try upgraded.write(to: URL(filePath: web.path("nginx.conf")))
         try Data(#require(web.loaded).pem()).write(to: URL(filePath: web.path("www.crt")))
         try SiteRelease(web.host().nginx, sites: [], for: .undo).apply()
         #expect(try web.host().nginx.configuration.keys == ["www.key"])

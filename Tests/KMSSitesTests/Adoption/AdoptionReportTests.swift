@@ -261,8 +261,8 @@ struct AdoptionReportTests {
                   sites/http: add include kms/acme-challenge.inc;
                   The renewer on kms1 renews a.test at https://ca.test/directory, with HTTP challenges and its own \
                 ACME account.
-                  Warning: its renewals keep an imported key, until the administrator decides with `kmsctl renewer \
-                setup --imported-keys`.
+                  Its first renewal replaces an imported key. Earlier backups and a standby lack the new one. For a \
+                pinned key, see `kmsctl renewer setup --imported-keys`.
                   HTTP challenges for these names no longer reach a webroot or a proxied ACME client.
                   kmsctl found no ACME client for it, but one probably renews it. Remove the site from that client, \
                 and check its hooks.

@@ -157,7 +157,7 @@ final class SimulatedOperator {
     func addRenewer(usesDNS: Bool = false) throws {
         group.renewer = RenewerRecord(
             host: "kms1", thumbprint: String(repeating: "A", count: 43), acmeServer: web.server, usesDNS: usesDNS,
-            httpPort: 80, importedKeys: nil)
+            httpPort: 80, importedKeys: ImportedKeyPolicy(.automatic))
         try write("server { listen 80; }", to: "sites/http")
         options.acmeServer = web.server
     }

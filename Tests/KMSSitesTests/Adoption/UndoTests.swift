@@ -29,7 +29,7 @@ struct UndoTests {
         Case("NGINX did not reload; NGINX and its files are as before") { $0.web.rejectsReloads = true },
         Case("after the change, the handshake with 127.0.0.1:1 for a.test failed") { $0.web.crashesAtReload = true },
         Case("kms/sites.json is damaged, or was written by a newer kmsctl") {
-            try $0.replace("\"format\" : 1", by: "\"format\" : 2", in: "kms/sites.json")
+            try $0.replace("\"format\" : 2", by: "\"format\" : 3", in: "kms/sites.json")
         },
     ]
 

@@ -181,6 +181,7 @@ struct AlarmPropertyTests {
             recoveries += try timer.run(checks: Int.random(in: 1...checksInGrace, using: &chance)).count
         }
         #expect(times.count >= 2 && recoveries == times.count, "\(fault.name)")
-        #expect(zip(times, times.dropFirst()).allSatisfy { $1 - $0 >= 86_400 }, "\(fault.name)")
+        let limit = fault.hurtsClients ? 4 : 1
+        #expect(zip(times, times.dropFirst(limit)).allSatisfy { $1 - $0 >= 86_400 }, "\(fault.name)")
     }
 }

@@ -30,9 +30,11 @@ struct AlarmRuleTests {
         follow([(30, [overdue], .ok), (10, [overdue], .ok), (17, [overdue], .failure)])
     }
 
-    @Test func anOutageThatReturnsIsAnnouncedIfItStays() {
+    @Test func anOutageThatKeepsReturningIsAnnouncedIfItStays() {
         follow([
-            (0, [outage], .failure), (1, [], .recovered), (2, [outage], .stillFailing), (2.25, [], .ok),
+            (0, [outage], .failure), (0.25, [], .recovered), (0.5, [outage], .failure), (0.75, [], .recovered),
+            (1, [outage], .failure), (1.25, [], .recovered), (1.5, [outage], .failure), (1.75, [], .recovered),
+            (2, [outage], .stillFailing), (2.25, [], .ok),
             (3, [outage], .stillFailing), (4, [outage], .failure), (5, [outage], .stillFailing), (6, [], .recovered),
             (12.25, [outage], .failure),
         ])

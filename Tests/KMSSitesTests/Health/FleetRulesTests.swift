@@ -63,9 +63,11 @@ struct FleetRulesTests {
         func alerts() throws -> [String] {
             var gauges = FleetGauges()
             gauges.add(try table(), at: now)
-            return gauges.all.flatMap { gauge in
-                gauge.samples.filter { $0.value > 0 && $0.state != "ok" }.map { $0.state ?? gauge.name }
-            }
+            var out = Exposition()
+            gauges.write(to: &out)
+            let raised = out.text.split(separator: "\n").filter { !$0.hasPrefix("#") && !$0.hasSuffix(" 0") }
+            return raised.map { String($0.split(separator: "\"").dropFirst().first ?? $0.prefix { $0 != " " }) }
+                .filter { $0 != "ok" }
         }
     }
 
@@ -176,7 +178,7 @@ struct FleetRulesTests {
     @Test func theViewFromAfarIsNoBetterThanTheServersOwn() throws {
         var fleet = try Fleet()
         fleet.server.setDoubts([
-            .unknown(.serving, of: "www", "untrusted"), Finding(.partlyAdopted, of: "www", "a detail"),
+            .unknown(.serving, of: "www", "untrusted"), Finding(.reloadPending, of: "www", "a detail"),
         ])
         fleet.server = try fleet.server.checked { _ in false }
         #expect(try fleet.machineFindings().map(\.level) == [.unknown, .warning, .ok])

@@ -50,7 +50,6 @@ struct SiteRulesTests {
                 server.isStopped = true
                 server.amend = { $0.awaitsFirstStart = true }
             },
-            row(.partlyAdopted, .restart, .warning, on: .adopted) { _ in },
             row(.reverted, .restart, on: renewing) { try $0.web.configure(usesKMS: false) },
             row(.fileMissing, .restart) { _ = try PrivateFile.remove($0.web.path($0.siteFile)) },
             row(.fileUnusable, .restart, on: renewing) { try $0.write($0.text(of: "www.key"), to: $0.siteFile) },

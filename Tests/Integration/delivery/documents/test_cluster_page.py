@@ -133,7 +133,7 @@ def test_all_nodes_are_lost(center):
     snapshots = dated_snapshots(kms)
     center.cluster.restore(snapshots[-1])
     assert "before the restore" in kms.shell("kmsctl status || :")
-    center.follow(web, PAGE, "nginx sync")
+    center.follow(web, PAGE, "nginx sync", fails=True)
     assert center.serial(web, HOST) == saved
     assert "returned to a replaced key" in kms.shell("! kmsctl status")
     kms.shell(re.search("`(kmsctl site rotate .*?)`", web.shell("! kmsctl status"))[1])

@@ -133,7 +133,8 @@ def test_openbao_or_vault_with_one_nginx(center, program, is_bought):
     else:
         assert center.serial(web, WWW) == first
         center.follow(web, "nginx.md", "site rotate")
-        center.follow(web, "nginx.md", "delete-key-files")
+        protected = {"delete-key-files": "delete-key-files --allow-no-backup"}
+        center.follow(web, "nginx.md", "delete-key-files", **protected)
         assert center.serial(web, WWW) != first
 
 

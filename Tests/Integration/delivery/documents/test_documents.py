@@ -97,5 +97,7 @@ def test_the_states_of_a_site():
     states = {text or name for name, text in re.findall(r'(?m)^    case (\w+)(?: = "(.+)")?$', source)}
     assert {name for row in rows(page_file("status.md"), "state") for name in row[0].split(", ")} == states - {
         "unrenewed",
+        "vanished",
+        "removal-pending",
         "step-failed",
     }

@@ -74,7 +74,7 @@ def restore(center):
 
 
 def remove_from_one_server(center, name: str):
-    printed = center.follow(center.servers["web1"], SELF, "nginx remove", shop=name)
+    printed = center.follow(center.servers["web1"], SELF, "site remove", shop=name)
     center.kms.shell(re.search("kmsctl key delete.*", printed)[0] + " --yes")
     assert name not in center.kms.shell("kmsctl key list")
 
@@ -101,7 +101,7 @@ def test_one_server(center):
     center.hand_over(web)
     center.follow(web, SELF, "adopt web1.kms")
     remove_from_one_server(center, "first")
-    assert "renewal   ok" in center.follow(web, SITES, "kmsctl status")
+    assert "a failure would reach nobody" in center.follow(web, SITES, "kmsctl status")
     center.follow(web, SITES, "--undo")
     assert "/etc/nginx/kms" not in web.machine.read("/etc/nginx/conf.d/www.conf")
     center.kms.shell("kmsctl server add web1 --group web")
@@ -118,7 +118,7 @@ def test_a_second_site_of_one_server(center):
     center.hand_over(web)
     web.shell("kmsctl nginx adopt web1.kms --acme-email admin@example.com --yes")
     center.stop_timers()
-    center.follow(web, SELF, "--domain")
+    center.follow(web, SELF, "site add shop")
     assert f"www.{SHOP}" in web.shell(f"kmsctl cert list {SHOP}")
     center.follow(web, SITES, "--drop")
     assert not re.search(f"current .*www.{SHOP}", web.shell(f"kmsctl cert list {SHOP}"))
@@ -136,7 +136,16 @@ def delete_key_files(center, web):
 
 def test_replacing_the_imported_key(center):
     web, old = center.servers["web1"], served(center)
-    center.follow(center.kms, SELF, "key rotate")
+    assert "needs an administrator" in web.shell(f"! kmsctl site rotate {WWW}")
+    ca = center.kms.machine.read(f"{DATA}/ca.pem")
+    web.machine.write("/root/ca.pem", ca)
+    web.shell("kmsctl login --endpoint https://kms.example.com:8443 --ca-file ca.pem --user admin@localhost")
+    assert "ssl_certificate_key /etc/nginx/kms/blog-example-com.pem" in center.follow(web, SELF, "site rotate")
+    block = code_block(SITES, "ssl_certificate_key").replace("shop", "blog")
+    web.machine.write("/etc/nginx/conf.d/blog.conf", block)
+    assert "blog.example.com: signed" in web.shell("kmsctl nginx sync; kmsctl nginx check")
+    web.shell("rm /etc/nginx/conf.d/blog.conf; kmsctl site remove blog.example.com --yes; kmsctl logout")
+    assert "blog" not in web.shell("ls /etc/nginx/kms") + center.kms.shell("kmsctl key list")
     delete_key_files(center, web)
     new = served(center)
     assert new != old
@@ -233,7 +242,7 @@ def test_an_adopted_site_ends_with_one_command(center):
     center.hand_over(web)
     web.shell("kmsctl nginx adopt web1.kms --yes")
     center.stop_timers()
-    assert "[unused]" in center.follow(web, SITES, "Remove a site: nginx sync", fails=True, shop="old")
+    center.follow(web, SITES, "Remove a site: nginx sync", shop="old")
     center.follow(center.kms, SITES, "site remove", shop="old")
     sync(center)
     assert "old" not in web.shell("ls /etc/nginx/kms; cat /etc/nginx/kms/acme*") + center.kms.shell("kmsctl site list")

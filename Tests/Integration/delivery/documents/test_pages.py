@@ -25,11 +25,6 @@ API = """server {
 }
 """
 
-LIBP11_BLOCKS = (
-    "nginx           these keys block the worker, because libp11 or pkcs11-provider loads them: "
-    "engine:pkcs11:label_www-example-com"
-)
-
 AS_WEB_SERVER = "--api-key-file /etc/kms-pkcs11/api-key"
 
 PRIVATE_CA = procedure("agents.md", "-keyout ca.key")
@@ -108,8 +103,10 @@ def test_configuration(reader):
 
 def test_doctor(reader):
     text = reader.shell(f"kmsctl doctor --key www-example-com {AS_WEB_SERVER}")
+    assert re.findall(r"(?m)^(?:warn|!) +(.*)", text) == []
     # NGINX has the set-up of vendor-clients.md, with libp11.
-    assert re.findall(r"(?m)^(?:warn|!) +(.*)", text) == [LIBP11_BLOCKS] and "No step fails" in text
+    text = reader.shell("kmsctl doctor --nginx-conf /etc/nginx/nginx.conf")
+    assert "because libp11 or pkcs11-provider loads them: engine:pkcs11:label_www-example-com" in text
 
 
 def test_a_certificate_from_nothing(reader):
@@ -185,6 +182,8 @@ def test_approvals(reader):
         create = f"kmsctl user create {person}@example.com --group example-ca=administrator --password-file -"
         reader.shell(f'echo "$KMSCTL_PASSWORD" | {create}')
         reader.shell(f"kmsctl login --user {person}@example.com", KMSCTL_SESSION=f"/root/{person}")
+        change = "kmsctl password --current-password-file <(echo $KMSCTL_PASSWORD) --password-file -"
+        reader.shell(f"echo 'known to {person} alone' | {change}", KMSCTL_SESSION=f"/root/{person}")
     (policy, request, decision, result) = (block.text for block in examples(page_file("approvals.md")))
     reader.shell(policy)
     key = re.search(r'"kid" ?: ?"([^"]+)"', reader.shell("kmsctl key show ca --json"))[1]

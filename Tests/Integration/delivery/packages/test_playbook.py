@@ -52,7 +52,9 @@ server {
 
 
 def released_blocks(name: str) -> str:
-    return RELEASED_BLOCKS.replace("NAME", name).replace("KEY", name.replace(".", "-"))
+    return "# Written by the playbook of kms-pkcs11\n" + RELEASED_BLOCKS.replace("NAME", name).replace(
+        "KEY", name.replace(".", "-")
+    )
 
 
 class Fleet(DataCenter):
@@ -421,7 +423,7 @@ def test_the_section_for_own_templates(packages, tmp_path):
         assert "test is successful" in ci.shell(code_block("nginx.md", "/CN=ci"))
 
 
-def planned(folder: Path, files: dict[str, str], has_certificate: bool = True) -> list[dict]:
+def planned(binaries, folder: Path, files: dict[str, str], has_certificate: bool = True) -> list[dict]:
     """What server_blocks.py plans for the site www.example.com, with these files beside Debian's layout."""
     files = {"nginx.conf": "http { include conf.d/*.conf; include sites-enabled/*; }"} | files
     for name in ("conf.d", "sites-enabled"):
@@ -430,7 +432,9 @@ def planned(folder: Path, files: dict[str, str], has_certificate: bool = True) -
         (folder / name).write_text(text)
     rows = [{"key": "www-example-com", "names": [WWW], "serial": "01"}] * has_certificate
     site = json.dumps({"names": [WWW], "rows": rows})
-    return json.loads(run(sys.executable, PLAYBOOK / "server_blocks.py", folder / "nginx.conf", site).stdout)["files"]
+    env = {"PATH": f"{binaries.kmsctl.parent}:/usr/sbin:/usr/bin"}
+    output = run(sys.executable, PLAYBOOK / "server_blocks.py", folder / "nginx.conf", site, env=env).stdout
+    return json.loads(output)["files"]
 
 
 @pytest.mark.parametrize(
@@ -446,9 +450,9 @@ def planned(folder: Path, files: dict[str, str], has_certificate: bool = True) -
         "set_by_lua_block $a { -- it's }\n return [[}]] .. '}' } server_name www.example.com;",
     ],
 )
-def test_a_name_that_another_block_serves(tmp_path, block):
+def test_a_name_that_another_block_serves(binaries, tmp_path, block):
     files = {f"conf.d/{WWW}.conf": f"server {{ {block} }}", "names": f"server_name {WWW};"}
-    assert planned(tmp_path, files) == []
+    assert planned(binaries, tmp_path, files) == []
 
 
 @pytest.mark.parametrize(
@@ -460,17 +464,20 @@ def test_a_name_that_another_block_serves(tmp_path, block):
         'return 200 "; server_name www.example.com; ${host}";',
     ],
 )
-def test_a_name_that_no_other_block_serves(tmp_path, block):
-    (file,) = planned(tmp_path, {f"conf.d/{WWW}.conf": f"server {{ {block} }}"})
+def test_a_name_that_no_other_block_serves(binaries, tmp_path, block):
+    (file,) = planned(binaries, tmp_path, {f"conf.d/{WWW}.conf": f"server {{ {block} }}"})
     assert file["path"] == f"{tmp_path}/sites-enabled/zz-kms-{WWW}.conf"
     assert file["http_names"] == file["https_names"] == [WWW]
 
 
-def test_a_block_in_use_gives_way_only_on_the_same_port(tmp_path):
+def test_a_block_in_use_gives_way_only_on_the_same_port(binaries, tmp_path):
     others = f"server {{ server_name {WWW}; }} server {{ listen 443 ssl; server_name *.example.com; }}"
-    (file,) = planned(tmp_path, {f"conf.d/{WWW}.conf": released_blocks(WWW), "sites-enabled/own": others})
+    (file,) = planned(binaries, tmp_path, {f"conf.d/{WWW}.conf": released_blocks(WWW), "sites-enabled/own": others})
     assert (file["path"], file["http_names"], file["https_names"]) == (f"{tmp_path}/conf.d/{WWW}.conf", [], [WWW])
 
 
-def test_a_site_that_the_kms_has_lost_keeps_its_blocks(tmp_path):
-    assert planned(tmp_path, {f"sites-enabled/zz-kms-{WWW}.conf": released_blocks(WWW)}, has_certificate=False) == []
+def test_a_site_that_the_kms_has_lost_keeps_its_blocks(binaries, tmp_path):
+    assert (
+        planned(binaries, tmp_path, {f"sites-enabled/zz-kms-{WWW}.conf": released_blocks(WWW)}, has_certificate=False)
+        == []
+    )

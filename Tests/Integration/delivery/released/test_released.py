@@ -128,7 +128,7 @@ def test_commands_need_no_earlier_start(binaries, old, release, tmp_path):
     commands = {word for word in offered if word[0] != "-"} - tested_above - {"init", "help"}
     assert "rotate-master-key" in commands
     # These never migrate, and ask for one start of kmsd.
-    commands -= {"allow-export", "archive-log"} if release.name == RELEASES[OLDEST] else {"allow-export"}
+    commands -= {"allow-export", "archive-log"}
     environment = clean_environment(KMSD_NEW_PASSPHRASE="a rather long passphrase")
     member = ["--user", "member@example.org"]
     options = {
@@ -147,9 +147,9 @@ def test_commands_need_no_earlier_start(binaries, old, release, tmp_path):
 def test_commands_beside_an_older_server_do_not_migrate(binaries, old, release):
     count = "SELECT count(*) FROM grdb_migrations"
     before = old.sql(count)
-    export = run(binaries.kmsd, "allow-export", "--data", old.data, "--key", "aes", check=False)
-    assert "start this version of kmsd serve" in output_of(export)
-    run(binaries.kmsd, "archive-log", "--data", old.data)
+    for command in (("allow-export", "--key", "aes"), ("archive-log",)):
+        result = run(binaries.kmsd, *command, "--data", old.data, check=False)
+        assert "start this version of kmsd serve" in output_of(result)
     assert old.sql(count) == before
     assert "all is well" in old.verify()
 

@@ -25,11 +25,9 @@ SAMPLE = pytest.mark.parametrize("release", ["format-4-67051451"], indirect=True
 @pytest.fixture
 def archived(old, release):
     """The log is in an archive. Formats 2 to 4 have the same archives, so only the last has a sample of them."""
-    if release.name.startswith("format-1"):
-        # It had no archives.
+    if not (release / "archives.json").exists():
         old.start()
         old.stop()
-    if not (release / "archives.json").exists():
         archive_log(old)
         return old
     sample = json.loads((release / "archives.json").read_text())

@@ -12,7 +12,6 @@ from processes import output_of, run
 from releases import NEWEST, OLDEST, each_release, releases_with
 
 SAMPLE = "fleet.json"
-FIRST = releases_with(SAMPLE)[OLDEST]
 WITH_RESULTS = releases_with("failure.json")
 
 
@@ -39,8 +38,7 @@ def web(release, sample, upgraded, nginx_module, pebble, tmp_path):
 def test_the_timers_change_nothing_and_the_revocation_is_known(web, pebble, sample, release):
     before = web.snapshot()
     assert web("sync") == ""
-    # Only the first renewer had no rule for imported keys.
-    assert ("--imported-keys replace" in as_renewer(web, "renewer", "run")) == (release.name == FIRST)
+    assert as_renewer(web, "renewer", "run") == ""
     # The only order is the test of the renewal, unless the release has stored a result that proves it.
     assert as_renewer(web, "renewer", "run") == ""
     assert pebble.issued() == (0 if release.name in WITH_RESULTS else 1)

@@ -30,13 +30,18 @@ def web(release, upgraded, nginx_module, pebble, tmp_path):
 
 
 @each_release(SAMPLE, quick=[OLDEST, NEWEST])
-def test_sync_and_the_server_file_change_nothing(web, pebble):
-    before = web.snapshot()
+def test_sync_upgrades_the_sites_once(web, pebble):
+    served = [web.served(name) for name in (RENEWED, BOUGHT)]
+    with web.traffic():
+        assert "warning" not in web("sync")
+    assert json.loads((web.root / "kms/sites.json").read_text())["format"] == 2
+    before, reloads = web.snapshot(), web.reloads()
     assert web("sync") == ""
     assert web("check").count(": signed") == 2
     assert web.adopt(web.file).count("unchanged") == 2
     assert web.snapshot() == before
-    assert (web.reloads(), pebble.issued()) == (0, 0)
+    assert (web.reloads(), pebble.issued()) == (reloads, 0)
+    assert [web.served(name) for name in (RENEWED, BOUGHT)] == served
     assert web.uses_kms(RENEWED) and web.uses_kms(BOUGHT)
     assert 'kms_renewal_success{key="app-aserracorp-com"} 1' in (web.folder / "sites.prom").read_text()
 
@@ -76,12 +81,9 @@ def test_undo_restores_the_original_files(web):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("release", [FIRST], indirect=True)
-def test_doctor_shows_the_way_to_both_certificate_lines(web):
+def test_the_upgrade_takes_both_certificate_lines(web):
     """That release adopted only the key's line of a bought certificate."""
-    (advice,) = re.findall("`kmsctl nginx (adopt --site .*?)`", output_of(web.doctor()))
-    with web.traffic():
-        web(*shlex.split(advice), "--yes")
-    assert web("sync") == "" and "partly-adopted" not in web("status")
+    assert "Update any template" in web("sync")
     web.pair(BOUGHT)
     web.nginx.reload()
     assert web.uses_kms(BOUGHT) and "[original-replaced]" in web("sync", code=2)

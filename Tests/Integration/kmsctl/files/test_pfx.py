@@ -78,7 +78,7 @@ def test_names_and_what_is_said(kms, pair, authority, passphrase, name, tmp_path
     path = by_openssl(*pair, authority.certificate, tmp_path)
     options = ("--file", path, "--passphrase-file", passphrase, "--group", kms.group, "--cert-name", f"{name}-c")
     said = output_of(kms.run_kmsctl("key", "import", name, *options))
-    assert f"Delete {path} once the rest is safe" in said
+    assert f"the key was imported. Delete {path} once" in said
     assert "more certificate" not in said
     assert "Subject" in said and f"{name}-c" in said
 

@@ -80,10 +80,10 @@ def test_remaining_private_keys_and_sites_that_would_fail(doctor, kms, group, ke
         configuration.write(f"http {{ ssl_certificate_key {private}; server {{ {server} }} }}\n")
     report = doctor("--nginx-conf", adopted_nginx, "--key-file", private)
     findings = [
-        f"still on disk: {private}",
+        f"{private}: this file still has",
         f"{private} is a real private key",
         f"not key references: {private}",
-        f"failed: the key {reference} does not match the certificate",
+        f": the key {reference} does not match the certificate",
         f'failed: {reference}: the app sees no key "{key}"',
         "failed: the app sees no signing key",
         "cannot resume TLS sessions",

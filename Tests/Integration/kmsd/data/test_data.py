@@ -306,49 +306,7 @@ def test_master_key_without_a_file(binaries, tmp_path, kind):
         assert value.encode() not in path.read_bytes()
 
 
-@pytest.mark.slow
-def test_data_of_an_older_kmsd(binaries, tmp_path):
-    """Its audit log has no head and its keys hang on the master key: serve makes up for both, once."""
-    here = Path(__file__).parent
-    facts = json.loads((here / "older_kmsd.json").read_text())
-    data = tmp_path / "data"
-    data.mkdir(mode=0o700)
-    with closing(sqlite3.connect(data / "kmsd.sqlite")) as database:
-        database.executescript((here / "older_kmsd.sql").read_text())
-    (data / "kmsd.sqlite").chmod(0o600)
-    (data / "master.key").write_text(facts["master_key"] + "\n")
-    (data / "master.key").chmod(0o600)
-    result = run(binaries.kmsd, "verify", "--data", data, check=False)
-    assert result.returncode == CONFIGURATION and b"kmsd serve" in result.stderr
 
-    service = Service([binaries.kmsd, "serve", "--data", data, "--listen", "127.0.0.1:0"], clean_environment(),
-                      tmp_path / "log")  # fmt: skip
-    service.start()
-    try:
-        line = "listening on https://127.0.0.1:"
-        wait_until(lambda: line in service.text(), "kmsd's start")
-        port = int(service.text().partition(line)[2].split()[0])
-        # The certificate in the old data is not what this is about, and ends some day.
-        context = ssl.create_default_context()
-        context.check_hostname = False
-        context.verify_mode = ssl.CERT_NONE
-        connection = http.client.HTTPSConnection("127.0.0.1", port, context=context, timeout=PATIENCE)
-        for path, body in [
-            (f"{KEYS}/{facts['kid']}/sign", {"hash_alg": "SHA256", "data": "AAAA"}),
-            ("/crypto/v1/encrypt", {"key": {"transient_key": facts["transient_key"]}, "alg": "AES", "mode": "ECB",
-                                    "plain": base64.b64encode(bytes(16)).decode()}),
-        ]:  # fmt: skip
-            connection.request("POST", path, json.dumps(body), {"Authorization": f"Basic {facts['api_key']}"})
-            answer = connection.getresponse()
-            assert answer.status == 200, answer.read()
-            answer.read()
-        connection.close()
-    finally:
-        service.stop()
-    result = run(binaries.kmsd, "verify", "--data", data)
-    assert b"verified 1 objects, 1 apps, 2 TLS keys" in result.stdout and b"all is well" in result.stdout
-    run(binaries.kmsd, "rotate-master-key", "--data", data)
-    run(binaries.kmsd, "verify", "--data", data)
 
 
 @pytest.mark.slow

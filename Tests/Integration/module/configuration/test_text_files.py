@@ -90,4 +90,4 @@ def test_another_encoding_is_named(kms, binaries, tmp_path, place):
     path.write_bytes(PLACES[place].encode("cp1252"))
     path.chmod(0o600)
     code, text = place(kms, binaries, path)
-    assert code != 0 and f"{path}:3: text that is not UTF-8, perhaps Windows-1252; save the file as UTF-8" in text, text
+    assert code != 0 and str(path) in text and "iconv -f WINDOWS-1252 -t UTF-8" in text, text

@@ -123,7 +123,7 @@ OTHERS = """
     log.counters_dir log.counters_interval log.file log.format log.level log.slow_call_millis log.stderr log.system
     log.system_socket
     audit.archive_days audit.archive_megabytes audit.database_megabytes audit.flush audit.keep_days
-    audit.management_days console.enabled
+    audit.forward audit.management_days console.enabled
     console.idle_seconds console.listen data listen metrics.listen metrics.public standby tls.certificate tls.names
     --chain-file --csr --hosts-file --metrics-file --nginx-ca-file --output MODULE_PATH OPENSSL_CONF KMSCTL_OPTIONS_FILE
     ACME_DNS_STORAGE_PATH EXEC_PATH BAO_TOKEN_PATH LEGO_PATH KMS_PKCS11_CA_CERTS_FILE serial_number

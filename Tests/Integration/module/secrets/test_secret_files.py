@@ -10,7 +10,6 @@ from processes import clean_environment, output_of, run
 pytestmark = pytest.mark.slow
 
 PASSWORD = "Grüße an alle 5 €"
-WINDOWS_1252 = {"windows-1252": lambda text: text.encode("cp1252")}
 
 
 @pytest.fixture
@@ -86,9 +85,19 @@ def user(kms, tmp_path_factory):
     kms.run_kmsctl("user", "delete", email, "--yes")
 
 
-@pytest.mark.parametrize("form", TEXT_FORMS | WRAPPED_FORMS | WINDOWS_1252)
+@pytest.mark.parametrize("form", TEXT_FORMS | WRAPPED_FORMS)
 def test_a_login_takes_every_form(user, secret, form):
-    assert user("--password-file", secret(TEXT_FORMS | WRAPPED_FORMS | WINDOWS_1252, form, PASSWORD)) == 0
+    assert user("--password-file", secret(TEXT_FORMS | WRAPPED_FORMS, form, PASSWORD)) == 0
+
+
+@pytest.mark.parametrize(("encoding", "name"), [("cp1252", "WINDOWS-1252"), ("utf-16-le", "UTF-16")])
+def test_no_encoding_is_guessed(kms, user, secret, encoding, name):
+    file = secret({name: lambda text: text.encode(encoding)}, name, PASSWORD)
+    result = kms.run_kmsctl("password", "--user", user.email, "--password-file", file, check=False)
+    advice = f"iconv -f {name} -t UTF-8"
+    assert result.returncode != 0 and advice in output_of(result)
+    file.write_bytes(run(*advice.split(), file).stdout)
+    assert user("--password-file", file) == 0
 
 
 def test_a_login_says_what_is_wrong_with_the_file(kms, tmp_path):
@@ -108,14 +117,14 @@ def test_a_login_says_what_is_wrong_with_the_file(kms, tmp_path):
     assert result.returncode == 4 and f"{file} has more than one line" in output_of(result)
 
 
-@pytest.mark.parametrize("form", TEXT_FORMS | WRAPPED_FORMS | WINDOWS_1252)
+@pytest.mark.parametrize("form", TEXT_FORMS | WRAPPED_FORMS)
 def test_a_new_password_is_what_is_typed(kms, user, secret, form):
     """What is around it counts, and that is said."""
-    file = secret(TEXT_FORMS | WRAPPED_FORMS | WINDOWS_1252, form, PASSWORD)
+    file = secret(TEXT_FORMS | WRAPPED_FORMS, form, PASSWORD)
     result = kms.run_kmsctl("password", "--user", user.email, "--password-file", file)
     typed = file.read_text().strip("\n") if form in WRAPPED_FORMS else PASSWORD
     assert user(KMSCTL_PASSWORD=typed) == user("--password-file", file) == 0
-    note = {"windows-1252": "was read as Windows-1252"} | dict.fromkeys(WRAPPED_FORMS, "which are part of it")
+    note = dict.fromkeys(WRAPPED_FORMS, "which are part of it")
     assert note.get(form, "The password of") in output_of(result)
     assert (b"kmsctl:" in result.stderr) == (form in note)
     kms.run_kmsctl("password", "--user", user.email, "--password-file", "-", input=PASSWORD.encode())
@@ -150,8 +159,8 @@ def of_an_encrypted_key(kms, sealed, path):
     return result
 
 
-@pytest.mark.parametrize("form", TEXT_FORMS | WRAPPED_FORMS | WINDOWS_1252)
+@pytest.mark.parametrize("form", TEXT_FORMS | WRAPPED_FORMS)
 @pytest.mark.parametrize("place", [of_a_master_key, of_an_encrypted_key])
 def test_passphrases(kms, sealed, secret, place, form):
-    result = place(kms, sealed, secret(TEXT_FORMS | WRAPPED_FORMS | WINDOWS_1252, form, PASSWORD))
+    result = place(kms, sealed, secret(TEXT_FORMS | WRAPPED_FORMS, form, PASSWORD))
     assert result.returncode == 0, output_of(result)

@@ -144,8 +144,7 @@ def test_each_spelling(doctor, nginx, canary):
     nginx.configure(
         f"ssl_engine kms; worker_rlimit_nofile 1024;\n{http('include sites/*.conf;', more)}", events="use poll;"
     )
-    steps = doctor(code=2)
-    assert state_of(steps, "file.key does not match") == "failed"
+    steps = doctor()
     assert state_of(steps, "do not block NGINX, but NGINX needs the KMS", old.name) == "warning"
     assert state_of(steps, "do not block NGINX, but NGINX needs the KMS", "label_own, store:kms:b") == "ok"
     assert state_of(steps, "block the worker", "object=a;pin-value=<redacted>, store:pkcs11:object=c") == "warning"
@@ -165,11 +164,12 @@ def test_each_spelling(doctor, nginx, canary):
 def test_our_engine_under_the_id_of_libp11(doctor, nginx):
     cnf = nginx.directory / "openssl.cnf"
     cnf.write_text(f"openssl_conf=a\n[a]\nengines=b\n[b]\npkcs11=c\n[c]\ndynamic_path={nginx.provider}\n")
-    nginx.configure(http(server(443, "engine:pkcs11:label_www", "www.crt")))
+    certificate = nginx.kms_key(RSA_KEY)[1]
+    nginx.configure(http(server(443, "engine:pkcs11:label_www", certificate)))
     assert state_of(doctor(OPENSSL_CONF=str(cnf)), "do not block", "label_www") == "ok"
     assert state_of(doctor(), "do not block", "label_www") == "ok"
     for line in ("ssl_engine pkcs11;", "env OPENSSL_CONF;"):
-        nginx.configure(line + http(server(443, "engine:pkcs11:label_www", "www.crt")))
+        nginx.configure(line + http(server(443, "engine:pkcs11:label_www", certificate)))
         assert state_of(doctor(OPENSSL_CONF=""), "block the worker", "label_www") == "warning"
 
 

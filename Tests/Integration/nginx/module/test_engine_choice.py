@@ -56,6 +56,10 @@ def test_the_errors_of_nginx_itself_have_no_pin(nginx, kms, key_id):
     assert "pin-value=***" in output and kms.api_key[-20:] not in output, output
 
 
+def test_a_key_does_not_match_another_keys_certificate(nginx):
+    assert "key values mismatch" in check(nginx, f"label_{P256_KEY}", 1, certificate=nginx.file_key()[1])
+
+
 def test_a_missing_api_key_keeps_its_explanation(nginx):
     remove_api_key(nginx)
     assert "there is no API key" in check(nginx, f"pkcs11:object={P256_KEY}", 1)

@@ -99,9 +99,9 @@ def test_a_file_that_changes_during_the_question_is_kept(web):
         output = process.communicate(timeout=PATIENCE)[0].decode()
     assert process.returncode == 1 and "--allow-changed" in output
     assert changed.exists() and not other.exists()
-    assert f"still on disk: {changed}" in output_of(web.doctor())
+    assert f"{changed}: this file still has" in output_of(web.doctor())
     web("delete-key-files", "--yes", "--allow-no-backup", "--allow-changed")
-    assert not changed.exists() and "still on disk" not in output_of(web.doctor())
+    assert not changed.exists() and "this file still has" not in output_of(web.doctor())
 
 
 @kmsd
@@ -184,7 +184,7 @@ def test_killed_at_any_step(web, call):
     for step in itertools.takewhile(is_killed, itertools.count(1)):
         leftovers += not file.exists()
         has_key = any(path.is_file() for path in files())
-        assert ("still on disk" in output_of(web.doctor())) == has_key, step
+        assert ("this file still has" in output_of(web.doctor())) == has_key, step
         if has_key:
             user = written(web.settings.parent / "user.conf", f"key {link}".encode())
             web("delete-key-files", "--yes", "--allow-no-backup", code=1)

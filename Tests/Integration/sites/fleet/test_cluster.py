@@ -235,7 +235,7 @@ def test_the_roles_of_a_release_without_reports(group, admin, web):
 
     old, admin.token = admin.token, current
     group.set_up_renewer()
-    assert "not all web servers have reported" in admin("site", "remove", HOST, "--yes", code=1)
+    assert "has never reported" in admin("site", "remove", HOST, "--yes", code=1)
     assert f"with a current kmsctl: {web.name}" in admin("site", "list")
     web("sync")
     assert standings(admin, web) == ["current"]

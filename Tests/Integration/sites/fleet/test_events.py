@@ -64,7 +64,7 @@ def server_status(web, code):
 def assert_healthy(group):
     group.web("sync")
     for output in (server_status(group.web, 0), renewer(group, "status")):
-        assert not re.search(r"(?m)^(?!backup)\w+ +warning +(?!lego runs as root)\S", output), output
+        assert not re.search(r"(?m)^(?!backup|access)\w+ +warning +\S", output), output
 
 
 def assert_noticed(group, words, sync_code=0):

@@ -194,7 +194,7 @@ def test_what_a_server_answers(group, renewed):
     assert renewed("sync") == "" and group.ask(renewed)[2] == f"{TOKEN}.{thumbprint}"
     group.renew()
     group.admin("renewer", "remove", "--group", group.name, group.state, "--yes")
-    renewed("sync")
+    assert "[unscheduled]" in renewed("sync", code=2)
     assert group.ask(renewed)[0] == 301 and "has no renewer" in renewed.status()["cause"]
 
 
@@ -241,7 +241,8 @@ def test_a_new_site_whose_block_comes_first(group, renewed):
     assert "certificate deployed" in renewed("sync") and renewed.uses_kms(name)
     assert "belongs to the site" in group.admin(*add[:2], "other.example.com", *add[3:], "--key", file[4:-4], code=1)
     (renewed.root / "sites" / name).unlink()
-    assert "NGINX was reloaded" in renewed("sync") and renewed("sync") == ""
+    renewed.nginx.reload()
+    assert "[vanished]" in renewed("sync", code=2)
     group.admin("site", "remove", name, "--yes")
 
 

@@ -150,7 +150,6 @@ def test_a_web_server_that_is_also_the_renewer_needs_no_token(group):
     assert group.sync().public_key() != old.public_key()
 
 
-@pytest.mark.slow
 @backends("kmsd")
 def test_a_rejected_api_key_and_a_damaged_renewer_are_named(group):
     web = group.add_certbot_server()

@@ -158,7 +158,9 @@ def test_each_task_is_one_command_that_waits_for_no_timer(reader):
         reader.machine.write(f"/etc/{program}.conf", "cert = /etc/nginx/kms/blog-example-com.pem\n")
     output = reader.shell(f"rm {block}; kmsctl site remove {name} --yes")
     assert "/etc/first.conf and /etc/second.conf appear to use" in output
-    assert name not in reader.shell("rm /etc/{first,second}.conf; kmsctl site list; kmsctl status")
+    assert name not in reader.shell(
+        "rm /etc/{first,second}.conf; kmsctl nginx sync >/dev/null; kmsctl site list; kmsctl status"
+    )
 
 
 def test_an_adopted_site_refuses_its_old_file_and_is_removed_by_one_command(reader):
@@ -317,11 +319,12 @@ def test_lego_has_its_own_user_and_gets_the_files_that_are_named(reader):
     reader.shell("! ls /tmp/kmsctl-lego-*")
 
 
-def test_only_a_released_renewer_retries_a_script_as_root(reader):
+def test_lego_never_runs_as_root(reader):
     write_dns_script(reader, "cat /root/token")
     test = "kmsctl site renew dns.example.com --dry-run"
     assert "It runs as the user kms-renewer" in reader.shell(f"! {test}")
-    assert "retried as root" in reader.shell(f"sed -i /confinesLego/d /var/lib/kms-renewer/*/renewer.json; {test}")
+    assert "Repeat `kmsctl renewer setup`" in reader.shell(f"userdel kms-renewer; ! {test}")
+    reader.shell("kmsctl renewer setup --group web; id kms-renewer")
 
 
 def test_doctor_checks_a_renewer_without_nginx(reader):

@@ -6,6 +6,7 @@ import json
 import sys
 import threading
 from contextlib import ExitStack
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -15,7 +16,7 @@ from cryptography.hazmat.primitives import serialization
 from fleet import Link
 
 from kms import running_kms
-from processes import clean_environment, output_of, run
+from processes import clean_environment, output_of, run, without_root
 from tls_material import make_ca, make_key, written
 
 DAY = timedelta(days=1)
@@ -71,6 +72,7 @@ class RenewerHost(ExitStack):
         super().__init__()
         self.binaries, self.pebble, self.folder, self.state = binaries, pebble, folder, folder / "state"
         self.kms = self.enter_context(running_kms(binaries, folder / "kms"))
+        self.binaries = replace(binaries, kmsctl=without_root(binaries.kmsctl, folder))
         self.to_ca = self.enter_context(Link(pebble.port))
         self.directory = f"https://127.0.0.1:{self.to_ca.port}/dir"
         self.thumbprint, self.unanswered = "", set()

@@ -13,7 +13,6 @@ TEXT_FORMS = {
     "byte-order-mark": lambda text: codecs.BOM_UTF8 + text.encode(),
     "utf-16": lambda text: codecs.BOM_UTF16_LE + _windows(text).encode("utf-16-le"),
     "utf-16-be": lambda text: codecs.BOM_UTF16_BE + text.encode("utf-16-be"),
-    "utf-16-unmarked": lambda text: _windows(text).encode("utf-16-le"),
     "cr-lf": lambda text: _windows(text).encode(),
     "cr": lambda text: text.replace("\n", "\r").encode(),
     "no-last-line-end": lambda text: text.rstrip("\n").encode(),

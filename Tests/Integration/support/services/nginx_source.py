@@ -37,7 +37,12 @@ def _cached(folder: Path, create: Callable[[Path], Path]) -> Path:
 
 
 def nginx_source(suite: str = "trixie") -> Path:
-    """The source tree of NGINX in a Debian release, from this machine's mirror. It can serve as NGINX_SRC."""
+    """It can serve as NGINX_SRC."""
+    return debian_source("nginx", suite)
+
+
+def debian_source(package: str, suite: str) -> Path:
+    """A package's source tree in a Debian release, from this machine's mirror."""
 
     def download(work: Path) -> Path:
         release = platform.freedesktop_os_release()["VERSION_CODENAME"]
@@ -49,12 +54,27 @@ def nginx_source(suite: str = "trixie") -> Path:
         (work / "lists").mkdir()
         paths = (f"Etc::SourceList={work}/sources.list", "Etc::SourceParts=-", f"State::Lists={work}/lists")
         apt = ["apt-get", f"-oDir::Cache={work}", *(f"-oDir::{path}" for path in paths)]
-        for command in (["update", "--error-on=any"], ["source", "nginx"]):
+        for command in (["update", "--error-on=any"], ["source", package]):
             run(*apt, *command, env=dict(os.environ), cwd=work, timeout=300)
-        (source,) = work.glob("nginx-*")
+        (source,) = work.glob(f"{package}-*")
         return source
 
-    return _cached(CACHE / suite, download)
+    return _cached(CACHE / f"{package}-{suite}", download)
+
+
+def build_libcurl(openssl: Path) -> Path:
+    """Returns the folder of a libcurl.so.4 that uses this OpenSSL. No distribution has one for OpenSSL 4 yet."""
+
+    def build(work: Path) -> Path:
+        tree = shutil.copytree(debian_source("curl", "testing"), work / "source")
+        features = ("-DHTTP_ONLY=ON", "-DCURL_USE_LIBPSL=OFF", "-DCURL_USE_LIBSSH2=OFF", "-DBUILD_CURL_EXE=OFF")
+        run("cmake", "-B", "build", f"-DOPENSSL_ROOT_DIR={openssl}", *features, cwd=tree, timeout=300)
+        run("cmake", "--build", "build", "--target", "libcurl_shared", f"-j{os.cpu_count()}", cwd=tree, timeout=600)
+        (work / "lib").mkdir()
+        shutil.copy(tree / "build/lib/libcurl.so.4", work / "lib")
+        return work / "lib"
+
+    return _cached(CACHE / f"libcurl-{openssl.name}", build)
 
 
 def _port_to_openssl4(tree: Path):
