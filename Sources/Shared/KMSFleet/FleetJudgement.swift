@@ -115,6 +115,7 @@ package struct FleetJudgement: Sendable {
             row.doubts = machine.report?.header.doubts
         }
         row.starts = machine.report?.header.starts
+        row.lacks_nginx = machine.report?.header.lacks_nginx
         row.second_kms = machine.report?.header.second_kms
         row.unmanaged_keys = machine.report?.header.unmanaged_keys
         return row

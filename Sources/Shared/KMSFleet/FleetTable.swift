@@ -76,6 +76,7 @@ package struct FleetTable: Codable, Sendable {
         package var problem: String?
         /// Whether its NGINX would start again; nil if it has not tested that.
         package var starts: Bool?
+        package var lacks_nginx: Bool?
         package var second_kms: [ServerReport.SecondKMS]?
         package var unmanaged_keys: [String]?
         /// Nil for an older version's report, and for a reader who sees only some of the machine's groups.

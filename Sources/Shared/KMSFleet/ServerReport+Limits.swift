@@ -79,6 +79,7 @@ extension ServerReport {
             report.sites[index].state = try clean(site.state, "sites.\(index).state")
             report.sites[index].serial = try cleanIfAny(site.serial, "sites.\(index).serial")
             report.sites[index].publicKey = try cleanIfAny(site.publicKey, "sites.\(index).public_key")
+            report.sites[index].service = try cleanIfAny(site.service, "sites.\(index).service")
             report.sites[index].cause = try cleanIfAny(site.cause, "sites.\(index).cause")
             try Self.check(
                 count: site.unusedNames?.count ?? 0, of: "sites.\(index).unused_names", limit: Self.maxUnusedNames)

@@ -33,6 +33,8 @@ package struct ServerReport: Codable, Equatable, Sendable {
         package var provenAt: Int64?
         /// The certificate's names that none of the site's `server` blocks has. A full list may lack some.
         package var unusedNames: [String]?
+        /// The program that serves it; nil for NGINX.
+        package var service: String?
 
         package init(key: String, name: String, state: String, isFailure: Bool) {
             self.key = key
@@ -45,7 +47,7 @@ package struct ServerReport: Codable, Equatable, Sendable {
         package var isInUse: Bool { state != "unused" }
 
         private enum CodingKeys: String, CodingKey {
-            case key, name, serial, state, cause
+            case key, name, serial, state, cause, service
             case notBefore = "not_before"
             case notAfter = "not_after"
             case publicKey = "public_key"
@@ -99,6 +101,8 @@ package struct ServerReport: Codable, Equatable, Sendable {
     package var problem: String?
     /// Whether NGINX would start again; nil if that was not tested.
     package var starts: Bool?
+    /// True if the machine has only services, and so answers no challenge.
+    package var lacks_nginx: Bool?
     /// Its standbys, nodes and fallbacks; nil if its kmsctl does not report them.
     package var second_kms: [SecondKMS]?
     /// The problems that `kmsctl status` shows on that machine; nil if its kmsctl does not report them.

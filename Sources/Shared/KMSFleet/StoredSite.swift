@@ -17,7 +17,7 @@ package struct StoredSite {
         self.storedAt = storedAt
     }
 
-    /// Nil for a chain that was imported by hand, or renewed by `kms-renew@`.
+    /// Nil for a chain that was imported by hand, or renewed by `cert renew`.
     package var record: SiteRecord? { chain.notes.site }
 
     /// The name for people.

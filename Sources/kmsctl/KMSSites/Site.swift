@@ -14,20 +14,18 @@ package struct Site {
         case joined
         /// Another file in kmsctl's directory that `sites.json` lacks.
         case unrecorded
-        /// A file of `kmsctl agent deploy`, with or without per-site units.
-        case deployed
         /// An entry of `KMS_NGINX_SITES`.
         case container
         /// Only NGINX's configuration names it, so the operator maintains its files.
         case configuration(KeySource)
-        /// This machine renews it, and other machines serve it.
-        case renewalUnit
+        /// Another program serves it. The entry is that of NGINX's site with the same key.
+        case service(Service, beside: SiteList.Entry?)
     }
 
     /// It is unique among the managed sites, and labels the metrics.
     package let name: String
     let origin: Origin
-    /// The real paths that NGINX should use. They are equal if one file has both key reference and chain.
+    /// The real paths that its server should use. They are equal if one file has both key reference and chain.
     package let certificateFile: String
     let keyFile: String
     /// The server names.
@@ -40,16 +38,12 @@ package struct Site {
     package var store: ChainStore?
     /// The inventory knows only this machine's files. A site's status also knows the KMS.
     package var renewedBy: RenewedBy = .unknown
-    /// Whether `kms-deploy@KEY.timer` deploys it instead of sync.
-    var hasOwnTimer: Bool = false
 
     /// Whether kmsctl is responsible for what it serves.
-    package var isManaged: Bool {
-        switch origin {
-        case .adopted, .joined, .unrecorded, .deployed, .container: true
-        case .configuration, .renewalUnit: false
-        }
-    }
+    package var isManaged: Bool { source == nil }
+
+    /// Nil if NGINX serves it.
+    package var service: Service? { if case .service(let service, _) = origin { service } else { nil } }
 
     var isJoined: Bool { if case .joined = origin { true } else { false } }
 
@@ -67,7 +61,7 @@ package struct Site {
     package var isRenewedBySync: Bool { renewal != nil }
 
     /// The name for people.
-    package var title: String { hosts.first ?? name }
+    package var title: String { (hosts.first ?? name) + (service.map { " (\($0.program))" } ?? "") }
 
     var entry: SiteList.Entry? {
         if case .adopted(let entry) = origin { entry } else { nil }
@@ -79,12 +73,18 @@ package struct Site {
     }
 
     /// Whether the stored chain replaces the installed one only if it is newer, or was chosen on purpose.
-    var followsOnlyNewerChains: Bool { isJoined || (entry != nil && !isRenewedBySync) || followsURL }
+    var followsOnlyNewerChains: Bool {
+        if service != nil { return store?.chainFile == nil || followsURL }
+        return isJoined || (entry != nil && !isRenewedBySync) || followsURL
+    }
 
     var followsURL: Bool { store?.isRemote == true }
 
     /// Whether the store is its only source of certificates.
-    var needsStoredChain: Bool { entry?.needsStoredChain ?? true }
+    var needsStoredChain: Bool {
+        if case .service(_, let entry?) = origin { return entry.needsStoredChain || entry.renewal != nil }
+        return entry?.needsStoredChain ?? true
+    }
 
     /// Whether its certificate came from the operator's file, and not from a store.
     package var servesOriginal: Bool {
@@ -100,30 +100,13 @@ package struct Site {
         if case .sync(let settings) = renewedBy { settings } else { nil }
     }
 
-    /// The options of its renewal unit on this machine.
-    package var unitOptions: OptionsFile? {
-        get throws { if case .unit(let options) = renewedBy { try options.get() } else { nil } }
-    }
-
     /// The directory of its ACME account and of the revocations.
-    package var stateDirectory: String {
-        renewal?.stateDirectory ?? (try? unitOptions)?.values(of: "--state").last ?? RenewalState.defaultDirectory
-    }
+    package var stateDirectory: String { renewal?.stateDirectory ?? RenewalState.defaultDirectory }
 
     var renewalState: RenewalState {
         get throws {
-            let renewalSlot = isRenewedBySync ? slot : (try? unitOptions)?.values(of: "--slot").last
-            return try RenewalState(
-                directory: stateDirectory, key: key ?? name, scope: [renewalSlot, store?.chainFile])
-        }
-    }
-
-    /// The timer with which sync or a renewal unit renews it.
-    package var timer: String? {
-        switch renewedBy {
-        case .sync: SyncTimer.name
-        case .unit: Timers.renewal(of: key ?? name)
-        case .renewer, .server, .manual, .unknown: nil
+            try RenewalState(
+                directory: stateDirectory, key: key ?? name, scope: [isRenewedBySync ? slot : nil, store?.chainFile])
         }
     }
 
@@ -133,9 +116,7 @@ package struct Site {
     /// The error for a renewal option that sync cannot apply to it.
     package var notRenewedBySync: CommandFailure {
         let remedy =
-            if timer != nil {
-                "Its unit renews it. Run `kmsctl cert renew --site \(name.shellWord) --force`."
-            } else if followsURL {
+            if followsURL {
                 "It follows a published chain. Renew it on the server that publishes it."
             } else if followsStore {
                 "It follows its stored chain. Run `kmsctl cert renew` on the machine that renews it, or `kmsctl cert import`."

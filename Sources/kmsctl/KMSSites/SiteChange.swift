@@ -34,6 +34,8 @@ package struct SiteReport: Encodable {
 
     var sites: [Entry] = []
     var notes: [String] = []
+    /// The services that an adoption has added.
+    var services: [ServiceSteps]?
     /// Whether the command has changed anything.
     package var changed: Bool = false
 

@@ -19,6 +19,8 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     case keyMissing = "key-missing"
     case keyDisabled = "key-disabled"
     case nginxStopped = "nginx-stopped"
+    case serviceStopped = "service-stopped"
+    case servicePending = "service-pending"
     case reverted
     case fileMissing = "file-missing"
     case fileUnusable = "file-unusable"
@@ -126,9 +128,11 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     package var row: Row {
         switch self {
         case .ok, .keyFile, .dynamic: Row(.serving, .ok)
-        case .awaitingCertificate, .moduleMissing, .nginxAdvice, .otherAddress, .serverStale: Row(.serving, .warning)
+        case .awaitingCertificate, .moduleMissing, .nginxAdvice, .otherAddress, .serverStale, .servicePending:
+            Row(.serving, .warning)
         case .tokenFileUnreadable: Row(.serving, .failure)
-        case .wrongName, .expired, .revoked, .invalid, .handshakeFails, .keyMissing, .keyDisabled, .nginxStopped:
+        case .wrongName, .expired, .revoked, .invalid, .handshakeFails, .keyMissing, .keyDisabled, .nginxStopped,
+            .serviceStopped:
             Row(.serving, .failure, harm: .certain)
         case .missingName, .notServed, .upstreamRejects, .wrongStaplingFile, .serverFailing, .serverSilent:
             Row(.serving, .failure, harm: .possible)

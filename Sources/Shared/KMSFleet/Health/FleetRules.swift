@@ -102,7 +102,9 @@ package enum FleetRules {
         }
         guard machine.role == .server else { return found }
         for question in [Finding.Question.serving, .restart, .failover]
-        where !found.contains(where: { $0.question == question }) {
+        where !found.contains(where: { $0.question == question })
+            && (question != .restart || machine.lacks_nginx != true)
+        {
             found.append(answer(of: machine, to: question, at: now))
         }
         return found

@@ -54,8 +54,6 @@ package struct OptionsFile {
         }
     }
 
-    package func exportVariables() { for (name, value) in variables { setenv(name, value, 1) } }
-
     package func words(_ name: String) -> [String] { variables[name]?.shellWords ?? [] }
 
     /// The values of one of kmsctl's options, such as `--slot`, in their order.

@@ -46,6 +46,25 @@ package struct SavedConnection: Codable, Equatable {
         return slot
     }
 
+    /// The lines of kms-pkcs11.conf, except for CA and credential.
+    package var settings: [String] {
+        func list(_ texts: [String]) -> String { "[\(texts.map(ServerFile.quoted).joined(separator: ", "))]" }
+        var lines = Configuration.Slot.backendSettingNames.compactMap { name in
+            backendSettings[name].map { "\(name) = \(ServerFile.quoted($0))" }
+        }
+        lines.append("endpoints = \(list(endpoints))")
+        if endpoints.count > 1, !isCluster { lines.append("endpoint_choice = \"first_healthy\"") }
+        if !pins.isEmpty { lines.append("pinned_public_keys = \(list(pins))") }
+        if let serverName { lines.append("tls_server_name = \(ServerFile.quoted(serverName))") }
+        if authorities != nil, addsSystemAuthorities { lines.append("ca_certs_system = true") }
+        return lines
+    }
+
+    /// All of kms-pkcs11.conf but the credential.
+    package var text: String {
+        (settings + (authorities.map { ["ca_certs = \"\"\"\n\($0)\"\"\""] } ?? [])).map { $0 + "\n" }.joined()
+    }
+
     /// The address in its normal form; nil if this KMS cannot have it.
     package func endpoint(_ address: String) -> String? {
         try? EndpointURL(address, allowsLoopbackHTTP: slot().allowsLoopbackHTTP).text

@@ -16,7 +16,7 @@ extension AdminClient {
         return try send(.post, "/sys/v1/apps", body: request, doing: "creating app \"\(name)\"", as: App.self)
     }
 
-    func apiKey(of app: App) throws -> Secret {
+    package func apiKey(of app: App) throws -> Secret {
         guard let secret = try credential(of: app).credential.secret else {
             throw CommandFailure(
                 .refused, "app \"\(app.name)\" does not log in with an API key", remedy: "Choose another name.")

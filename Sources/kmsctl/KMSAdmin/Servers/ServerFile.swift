@@ -108,9 +108,7 @@ package struct ServerFile {
     }
 
     private func text(below comment: String) -> String {
-        var lines = [comment, "server = \(Self.quoted(name))"] + settings
-        if let pem = connection.authorities { lines.append("ca_certs = \"\"\"\n\(pem)\"\"\"") }
-        return lines.joined(separator: "\n") + "\n"
+        "\(comment)\nserver = \(Self.quoted(name))\n" + connection.text
     }
 
     /// The credentials come last, so a truncated file is rejected.
@@ -171,19 +169,7 @@ package struct ServerFile {
             + Configuration.Slot.backendSettingNames
     }
 
-    /// The lines of kms-pkcs11.conf, except for CA and credential.
-    package var settings: [String] {
-        func list(_ texts: [String]) -> String { "[\(texts.map(Self.quoted).joined(separator: ", "))]" }
-        var lines = Configuration.Slot.backendSettingNames.compactMap { name in
-            connection.backendSettings[name].map { "\(name) = \(Self.quoted($0))" }
-        }
-        lines.append("endpoints = \(list(endpoints))")
-        if endpoints.count > 1, !connection.isCluster { lines.append("endpoint_choice = \"first_healthy\"") }
-        if !connection.pins.isEmpty { lines.append("pinned_public_keys = \(list(connection.pins))") }
-        if let name = connection.serverName { lines.append("tls_server_name = \(Self.quoted(name))") }
-        if authorities != nil, connection.addsSystemAuthorities { lines.append("ca_certs_system = true") }
-        return lines
-    }
+    package var settings: [String] { connection.settings }
 
     /// A JSON string is also a TOML string.
     package static func quoted(_ text: String) -> String { (try? Output.compact(text)) ?? "" }

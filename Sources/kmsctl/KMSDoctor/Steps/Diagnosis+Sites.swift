@@ -19,22 +19,16 @@ extension Diagnosis {
             var host = try SiteHost(nginx ?? .absent, nil)
             if !targets.isEmpty { host.session = sessions(options) }
             let observer = try Observer(host)
-            let timers = Timers()
-            observer.timers = timers
+            observer.timers = Timers()
             func isChosen(_ site: Site) -> Bool { options.slot == nil || site.slot ?? options.slot == options.slot }
             // A user other than root cannot judge every site.
-            let served = observer.inventory.sites.filter(isChosen).filter {
+            let served = observer.inventory.sitesAndServices.filter(isChosen).filter {
                 access($0.certificateFile, R_OK) == 0 || errno != EACCES
             }
-            let renewedOnly = observer.inventory.renewedOnly.filter(isChosen)
-            if nginx != nil, isRequested || nginxNeedsKMS || served.contains(where: \.isManaged) {
+            if served.contains(where: \.isManaged) || (nginx != nil && (isRequested || nginxNeedsKMS)) {
                 survey(served, observer, isRequested: isRequested)
             }
-            renewals(of: (served + renewedOnly).filter { !renewedHere.contains($0.key ?? "") }, host)
-            for case let timer? in renewedOnly.map(\.timer) {
-                guard let problem = RenewalCheck.stoppedTimer(timer, timers) else { continue }
-                judge(subject: timer) { $0.renewalAdvice = [(nil, problem)] }
-            }
+            renewals(of: served.filter { $0.service == nil && !renewedHere.contains($0.key ?? "") }, host)
         } catch {
             reportProblem(.site, subject: nginx?.path, CommandFailure(error), isError: geteuid() == 0)
         }
@@ -101,8 +95,8 @@ extension Diagnosis {
         judge { facts in
             facts.addLastSync(of: host.nginx)
             for site in sites {
-                if let timer = site.timer {
-                    guard let summary = check.run(for: site, timer: timer, into: &facts) else { continue }
+                if site.isRenewedBySync {
+                    guard let summary = check.run(for: site, into: &facts) else { continue }
                     passed[summary, default: []].append(site.title)
                 } else if site.isManaged {
                     passed["this machine does not renew it", default: []].append(site.title)

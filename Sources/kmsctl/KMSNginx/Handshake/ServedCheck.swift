@@ -29,7 +29,9 @@ package struct ServedCheck {
             users = uses.sites(using: file)
             probes = Array(users.compactMap { $0.probe(for: chain) }.prefix(maxProbes))
         }
-        if let address = server.address {
+        if let probe = server.probe {
+            probes = [probe]
+        } else if let address = server.address {
             probes = [TLSProbe(address, serverName: chain.names.compactMap { HostName.example(of: $0.text) }.first)]
         }
     }

@@ -26,7 +26,8 @@ package struct TLSProbe: Hashable, Codable {
 
     package let address: SocketAddress
     package let serverName: String?
-    var usesProxyProtocol: Bool = false
+    package var usesProxyProtocol: Bool = false
+    package var startTLS: StartTLS?
     package var isLimitedToTLS12: Bool = false
     /// The TLS 1.2 ciphers to offer; nil for OpenSSL's default.
     var ciphers: String?
@@ -60,6 +61,7 @@ package struct TLSProbe: Hashable, Codable {
         }
         defer { close(socket) }
         if usesProxyProtocol { _ = write(socket, "PROXY UNKNOWN\r\n", "PROXY UNKNOWN\r\n".utf8.count) }
+        try startTLS?.negotiate(on: socket)
         let context = SSL_CTX_new(TLS_client_method())
         defer { SSL_CTX_free(context) }
         guard let ssl = SSL_new(context) else { throw Failure(reason: "OpenSSL cannot create a connection") }

@@ -17,31 +17,14 @@ package struct ListeningSockets {
         else { return nil }
         let ownSockets = Set(descriptors.compactMap { Path.link(at: "/proc/\(master.pid)/fd/\($0)") })
         guard !ownSockets.isEmpty else { return nil }
-        let sockets = ["tcp", "tcp6"].flatMap { Self.listening(in: "/proc/\(master.pid)/net/\($0)") }
+        let sockets = ["tcp", "tcp6"].flatMap { Listener.all(in: "/proc/\(master.pid)/net/\($0)") }
         // An address on one of NGINX's own ports cannot be told from NGINX's sockets by a test.
-        let ownPorts = Set(sockets.filter { ownSockets.contains("socket:[\($0.inode)]") }.map(\.port))
+        let ownPorts = Set(sockets.filter { ownSockets.contains($0.link) }.map(\.port))
         let otherPorts = Set(sockets.map(\.port)).subtracting(ownPorts)
         takenAddresses = configuration.tcpAddresses.filter { address in
             guard let port = NginxConfiguration.port(of: address), otherPorts.contains(port) else { return false }
             return SocketAddress(address.replacing("*", with: "0.0.0.0"))?.isInUse == true
         }
-    }
-
-    /// Reads a table of proc_net(5). The kernel lists the listening sockets first, so a busy server's table is not read whole.
-    private static func listening(in path: String) -> [(port: UInt16, inode: String)] {
-        guard let file = fopen(path, "re") else { return [] }
-        defer { fclose(file) }
-        var sockets: [(port: UInt16, inode: String)] = []
-        var line = [CChar](repeating: 0, count: 512)
-        while fgets(&line, Int32(line.count), file) != nil {
-            let text = String(decoding: line.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
-            let fields = text.split(separator: " ")
-            guard fields.count > 9, let port = UInt16(fields[1].suffix(4), radix: 16) else { continue }
-            let listenState = "0A"
-            guard fields[3] == listenState else { break }
-            sockets.append((port, String(fields[9])))
-        }
-        return sockets
     }
 }
 

@@ -21,6 +21,13 @@ package struct LocalNginx {
     /// A machine whose NGINX has no configuration yet, or that has no NGINX.
     package static var absent: LocalNginx { LocalNginx(NginxConfiguration(), program: nil) }
 
+    package var isAbsent: Bool { configuration.paths.isEmpty }
+
+    /// How the paths of sync's state begin. It is lost with a reboot.
+    package var statePrefix: String { isAbsent ? Self.statePrefixWithoutNginx : configuration.pidFile }
+
+    package static var statePrefixWithoutNginx: String { "/run/services" }
+
     package init(path given: String?) throws {
         guard let program = try NginxProgram.installed.get() else {
             throw CommandFailure(
@@ -91,7 +98,7 @@ package struct LocalNginx {
 
     package func reread() throws -> LocalNginx {
         var current = self
-        current.configuration = try Self.read(path)
+        if !isAbsent { current.configuration = try Self.read(path) }
         return current
     }
 
@@ -102,11 +109,11 @@ package struct LocalNginx {
 
     package var hasModule: Bool { configuration.hasKMSModule(in: program) }
 
-    package var isRunning: Bool { control.isRunning(configuration) }
+    package var isRunning: Bool { !isAbsent && control.isRunning(configuration) }
 
     package var server: WebServer { WebServer(control, nginxConfiguration: path) }
 
-    private var lockDirectory: String { Path.parent(of: configuration.pidFile) }
+    private var lockDirectory: String { Path.parent(of: statePrefix) }
 
     /// Excludes other `kmsctl nginx` commands. `body` gets the configuration as they have left it.
     package func whileLocked<Result>(_ body: (LocalNginx) throws -> Result) throws -> Result {
@@ -118,7 +125,7 @@ package struct LocalNginx {
         return try DirectoryLock.holding(lockDirectory, isInherited: false) { try body(reread()) }
     }
 
-    /// Also excludes the per-site agents, which lock the configuration's directory.
+    /// Also excludes `kmsctl agent deploy`, which locks the configuration's directory.
     package func excludingAgents(_ body: () throws -> Void) throws {
         let shared = Path.parent(of: directory)
         let hasAgents = access(shared + "/.kmsctl.lock", W_OK) == 0 && shared != lockDirectory.realPath

@@ -3,19 +3,27 @@ import CommandSupport
 import KMSAdmin
 import KMSSupport
 
-/// How the agent tests, reloads and reaches the server that uses its file.
+/// How kmsctl tests, reloads and reaches the server that uses a file.
 package struct WebServer {
-    let control: any ServerControl
+    package let control: any ServerControl
     /// The operator's commands, which can show that the server is NGINX. The reload command is first.
     private var commands: [String] = []
     package var nginxConfiguration: String?
     /// The address for the handshake, if not one from NGINX's configuration.
     package var address: SocketAddress?
     package var confirms: Bool = true
+    /// The handshake with a server that is known to be another program than NGINX.
+    private(set) var probe: TLSProbe?
 
     package init(test: String, reload: String) {
         control = ShellControl(testCommand: test, environment: { .nginxTest }, reloadCommand: { reload })
         commands = [reload, test]
+    }
+
+    package init(reload: String, probe: TLSProbe) {
+        control = ShellControl(testCommand: "true", environment: { .basic }, reloadCommand: { reload })
+        address = probe.address
+        self.probe = probe
     }
 
     init(_ control: any ServerControl, nginxConfiguration: String) {
@@ -28,7 +36,7 @@ package struct WebServer {
 
     /// Returns nil if this machine has no configuration, as when NGINX runs in a container.
     package func uses() throws -> CertificateUses? {
-        guard confirms else { return nil }
+        guard confirms, probe == nil else { return nil }
         let nginxCommands = commands.compactMap(NginxCommandLine.init)
         do {
             let path = nginxConfiguration ?? nginxCommands.compactMap(\.configuration).first ?? usualConfiguration

@@ -114,17 +114,8 @@ package struct CommandAccess {
             facts.renewer = .ofSite
             if IdentityRule.identity(for: need, facts) == .renewer { return try renewer.session.get() }
         }
-        var options = given
-        guard case .local(let effect, _) = need, let unit = try site?.unitOptions else {
-            if let site, options.slot == nil { options = options.asModule(slot: site.slot) }
-            return try options.connect(for: need)
-        }
-        unit.exportVariables()
-        options.slot = options.slot ?? unit.values(of: "--slot").last
-        options.endpoint = options.endpoint ?? unit.values(of: "--endpoint").last
-        options.caFile = options.caFile ?? unit.values(of: "--ca-file").last
-        options.apiKeyFile = options.apiKeyFile ?? unit.values(of: "--api-key-file").last
-        return try options.connect(for: .keys(effect))
+        guard let site, given.slot == nil else { return try given.connect(for: need) }
+        return try given.asModule(slot: site.slot).connect(for: need)
     }
 
     /// On a web server, it names the machine for the command.

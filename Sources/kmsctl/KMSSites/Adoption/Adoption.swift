@@ -43,6 +43,16 @@ package final class Adoption: SiteChange {
     private var newFiles: SiteFiles {
         SiteFiles(nginx, list, stateDirectory: plan.renewed.first?.renewal?.stateDirectory, renewer: stored.renewer)
     }
+    /// The offered services, each with its site's chain.
+    private var services: [(service: Service, chain: CertificateChain)] {
+        plan.items.flatMap { item in
+            item.renewal.offer.services.map { offered in
+                var service = offered
+                (service.stem, service.key, service.slot) = (item.site.name, item.site.key, item.site.slot)
+                return (service, item.chain)
+            }
+        }
+    }
     private var wording: AdoptionReport { AdoptionReport(plan: plan, renewer: stored.renewer) }
 
     /// Makes the plan, and changes nothing.
@@ -249,7 +259,7 @@ package final class Adoption: SiteChange {
             try site.renewalState.forget()
             if let file = site.store?.chainFile { _ = try PrivateFile.remove(file) }
         }
-        let groupFailure = try repair.sync(files: [], coversGroup: true).failure
+        let groupFailure = try repair.sync(files: Set(services.map(\.service.file)), coversGroup: true).failure
         siteFailure = siteFailure ?? groupFailure
     }
 
@@ -329,6 +339,7 @@ package final class Adoption: SiteChange {
         try handshakes.verify(nginx)
         try TestOrders.ofThisServer(plan.items, host, connect: access.signing.get)
         try storeChains()
+        for (service, _) in services where !PrivateFile.exists(service.recordFile) { try service.save(in: transaction) }
         for file in (plan.renewed + plan.followers.map(\.site)).flatMap(\.disabledFiles) {
             try transaction.move(file, to: file + OtherACMEClient.disabledSuffix)
         }
@@ -369,7 +380,8 @@ package final class Adoption: SiteChange {
         }
         return AdoptionReport.Outcome(
             verified: verified, repairs: repairs, unstored: unstored, storesChains: stored.storesChains,
-            renewerTests: renewerTests, syncCommand: SyncTimer.command(for: nginx), blockingCost: measureBlocking())
+            renewerTests: renewerTests, syncCommand: SyncTimer.command(for: nginx), blockingCost: measureBlocking(),
+            services: services.map { ServiceSteps($0.service, chain: $0.chain) })
     }
 
     /// The cost is reported for new sites, and for a server that has just got its provider.

@@ -89,7 +89,8 @@ struct AdoptionPlan {
                 lostFiles.insert(use.title)
             }
             if use.pair == nil {
-                engineSites.append((use.title, nginx.configuration.resolve(use.directive.value).realPath))
+                let value = use.directive.value
+                engineSites.append((use.title, EngineKey(value)?.title ?? nginx.configuration.resolve(value).realPath))
             }
         }
         if options.sites.isEmpty { skipUpstreamKeys() }
@@ -108,7 +109,7 @@ struct AdoptionPlan {
             }
             do {
                 if options.sites.isEmpty, sets.count > 1 { try Self.refuseCatchAll(groups) }
-                let plans = try groups.filter { !finishIfDeployed($0) }.map { group in
+                let plans = try groups.map { group in
                     try group.checkClients(rules)
                     let entry = byCertificate[group.chain.fingerprint]
                     let finding = try published.find(group, name: Self.baseName(for: group.members[0]), entry: entry)
@@ -172,16 +173,6 @@ struct AdoptionPlan {
             remedy: "To adopt it anyway, add --site \(groups[0].title.shellWord).")
     }
 
-    /// `kmsctl agent deploy` writes one file for both lines, and another machine renews its certificate.
-    private mutating func finishIfDeployed(_ group: CertificateGroup) -> Bool {
-        let hasAgentsFile = group.members.contains { use, pair in
-            use.directive.value == pair.certificate.value && !nginx.owns(use.directive.value)
-        }
-        guard hasAgentsFile, !group.hasKeyFile, byCertificate[group.chain.fingerprint] == nil else { return false }
-        finished += group.members.map(\.use.title)
-        return true
-    }
-
     /// The entry of an earlier adoption that continues with this certificate.
     private func entry(of group: CertificateGroup, publicKey: String, isRenewed: Bool) -> SiteList.Entry? {
         if let entry = byCertificate[group.chain.fingerprint] { return entry }
@@ -196,7 +187,10 @@ struct AdoptionPlan {
         let publicKey = try group.chain.publicKeyInfo.sha256
         let old = entry(of: group, publicKey: publicKey, isRenewed: plan.renewal != nil)
         let needsCertificateLine =
-            old != nil && group.members.contains { !nginx.owns($0.pair.certificate.value) }
+            group.members.contains { use, pair in
+                // `kmsctl agent deploy` writes one file for both lines.
+                (old != nil || use.directive.value == pair.certificate.value) && !nginx.owns(pair.certificate.value)
+            }
         let isComplete =
             old.map { !$0.isPending && challenge.servers(for: $0).allSatisfy(challenge.isIncluded) } ?? true
         let storedSite = plan.published ?? stored.site(for: group)

@@ -54,6 +54,7 @@ struct AdoptionReport {
         var renewerTests: String
         var syncCommand: String
         var blockingCost: [String] = []
+        var services: [ServiceSteps] = []
         /// Nil if the adoption has failed.
         var conclusion: Conclusion?
     }
@@ -112,7 +113,7 @@ struct AdoptionReport {
         if let followed = item.followed {
             action = "Use the group's key \"\(followed.key)\" and its certificate (\(followed.chain.summary))."
         }
-        var details = [action] + site.edits + item.renewal.details
+        var details = [action] + site.edits + item.renewal.details + item.renewal.offer.details
         if !site.resumesSessions {
             details.append(
                 "Warning: clients cannot resume TLS sessions, so \(SessionResumption.consequence). \(SessionResumption.remedy)"
@@ -156,7 +157,8 @@ struct AdoptionReport {
             let runner = site.usesTimer == true ? SyncTimer.name : "Run `\(outcome.syncCommand)` every five minutes. It"
             report.notes.append("\(runner) \(job).")
         }
-        report.notes += outcome.blockingCost
+        report.notes += outcome.blockingCost + outcome.services.flatMap(\.lines)
+        if !outcome.services.isEmpty { report.services = outcome.services }
         if let conclusion = outcome.conclusion {
             report.notes += revocationNotes(conclusion) + nextStep(conclusion)
         }

@@ -62,7 +62,9 @@ final class SiteRepair {
         lacksSnippet = observer.challenge.isSnippetMissing
         let adoptedNames = Set(items.map(\.site.name))
         let adoptedFiles = Set(
-            items.flatMap(\.members).map { nginx.configuration.resolve($0.use.directive.value).realPath })
+            items.flatMap(\.members).map(\.use.directive.value).map {
+                EngineKey($0)?.title ?? nginx.configuration.resolve($0).realPath
+            })
         let wanted = Set(options.sites.map { $0.lowercased() })
         let exceptions = Set(options.exceptions.map { $0.lowercased() })
         let sites = observer.inventory.sites.filter { site in
@@ -70,7 +72,7 @@ final class SiteRepair {
             let isWanted = wanted.isEmpty || site.hosts.contains(where: wanted.contains)
             let isChosen = isWanted && !site.hosts.contains(where: exceptions.contains)
             let isAdoptedNow = adoptedNames.contains(site.name) || adoptedFiles.contains(site.keyFile)
-            let isInUse = observer.inventory.uses.keyFiles.contains(site.keyFile)
+            let isInUse = !site.isManaged || observer.inventory.uses.keyFiles.contains(site.keyFile)
             return isChosen && isInUse && !isAdoptedNow && site.slot ?? access.slot.label == access.slot.label
         }
         statuses = sites.map { site in
@@ -80,7 +82,7 @@ final class SiteRepair {
         let comesFirst = items.isEmpty || sites.contains(where: \.isManaged) || access.settings?.isReplacement == true
         settings = comesFirst ? access.settings : nil
         let usesSync = sites.contains {
-            $0.isManaged && !$0.hasOwnTimer && $0.renewal?.usesTimer != false && $0.entry?.usesTimer != false
+            $0.isManaged && $0.renewal?.usesTimer != false && $0.entry?.usesTimer != false
         }
         needsTimer =
             options.usesTimer && (usesSync || (joins && sites.isEmpty && items.isEmpty))
@@ -323,6 +325,8 @@ final class SiteRepair {
         options.coversGroup = coversGroup
         options.isAdoption = true
         let sync = SiteSync(observer, options: options)
-        return (try sync.run(observer.inventory.sites.filter { files.contains($0.keyFile) }), sync.failure)
+        let outcomes = try sync.run(observer.inventory.sitesAndServices.filter { files.contains($0.keyFile) })
+        let unwritten = outcomes.first { $0.site.service != nil && $0.status.observation.installed == nil }
+        return (outcomes.filter { $0.site.service == nil }, sync.failure ?? unwritten?.failure)
     }
 }

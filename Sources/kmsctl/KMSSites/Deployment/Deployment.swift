@@ -63,6 +63,12 @@ package final class Deployment {
         }
     }
 
+    /// Only writes the file, for a server that does not use it yet.
+    func install() throws {
+        _ = try prepare(nil, in: Transaction(server))
+        try writing { _ = try PrivateFile.remove(previous) }
+    }
+
     /// Updates the file, and returns whether the server must load it.
     func prepare(_ uses: CertificateUses?, in transaction: Transaction) throws -> Bool {
         (self.uses, result) = (uses, .success(.unchanged))

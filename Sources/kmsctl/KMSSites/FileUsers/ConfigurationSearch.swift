@@ -13,7 +13,7 @@ struct ConfigurationSearch {
 
     /// The files and directories that are unreadable or too large.
     private(set) var gaps: [String] = []
-    private let ignored: Set<String>
+    private var ignored: Set<String>
     /// How the paths of sync's own state begin.
     private var statePrefix: String = "//"
     private var visited: Set<[UInt64]> = []
@@ -36,7 +36,8 @@ struct ConfigurationSearch {
         let home: String = Path.parent(of: nginx.configuration.paths.first ?? NginxConfiguration.defaultPath).realPath
         // An NGINX with its own prefix has its neighbors there.
         let roots = ["/etc", "/usr/local/etc"].map { nginx.searchRoot + $0 } + [Path.parent(of: home) + "/etc", home]
-        statePrefix = nginx.configuration.pidFile.realPath + ".kms"
+        statePrefix = nginx.statePrefix.realPath + ".kms"
+        ignored.insert(Service.folder(nginx).realPath)
         var budget: Int = Self.maxEntries
         for root in roots.compactMap(Path.resolved) { budget -= walk(root, limit: budget, visit) }
         linkedDirectories += folders

@@ -24,7 +24,8 @@ extension FileUsers {
         return existing.compactMap { file in
             let others = search.users(of: file).filter { !own.contains($0) && !$0.hasPrefix(home) }
             guard !others.isEmpty else { return nil }
-            return "Warning: \(clause(others)) \(file). Give other services a certificate of their own: see nginx.md."
+            return
+                "Warning: \(clause(others)) \(file). Let that program follow the site: see `kmsctl help service add`."
         }
     }
 
@@ -48,7 +49,9 @@ extension FileUsers {
         // Only root can read the sites.
         guard geteuid() == 0 else { return }
         do {
-            if let nginx = try LocalNginx.ifReadable() { warn(about: keys, among: try Inventory(nginx).sites, nginx) }
+            if let nginx = try LocalNginx.ifServing() {
+                warn(about: keys, among: try Inventory(nginx).sitesAndServices, nginx)
+            }
         } catch {
             Output.note(
                 "warning: other programs on this machine may use the site's file. \(CommandFailure(error).sentence)")
@@ -56,7 +59,11 @@ extension FileUsers {
     }
 
     private static func warn(about keys: Set<String>, among sites: [Site], _ nginx: LocalNginx) {
-        let files = sites.filter { $0.isManaged && $0.key.map(keys.contains) == true }.map(\.certificateFile)
+        for site in sites where site.service != nil && site.key.map(keys.contains) == true {
+            Output.note("warning: \(site.title) uses this key. See `kmsctl service list`")
+        }
+        let files = sites.filter { $0.isManaged && $0.service == nil && $0.key.map(keys.contains) == true }.map(
+            \.certificateFile)
         // A joined site's file outlasts its `server` block.
         warnings(about: (files + keys.sorted().map { nginx.file($0 + ".pem") }).unique, nginx).forEach(Output.note)
     }

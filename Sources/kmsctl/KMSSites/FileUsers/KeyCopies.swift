@@ -19,15 +19,22 @@ package enum KeyCopies {
 
     static func find(of sites: [SiteList.Entry], _ nginx: LocalNginx) -> [String] {
         let digests = Set(sites.filter { !$0.hadEngineKey }.map(\.publicKey))
-        guard !digests.isEmpty else { return [] }
-        var copies: [String] = []
         let originals = sites.flatMap(\.edits).filter { $0.digest != nil }.map(\.source).unique
+        return find(digests, besides: originals, nginx).values.flatMap(\.self).unique.sorted()
+    }
+
+    /// The copies of each key, by its digest.
+    static func find(_ digests: Set<String>, besides originals: [String], _ nginx: LocalNginx) -> [String: [String]] {
+        guard !digests.isEmpty else { return [:] }
+        var copies: [String: [String]] = [:]
         var search = ConfigurationSearch(ignoring: originals)
         search.run(around: nginx, and: originals.map(Path.parent).unique) { file, finding in
-            guard case .text(let bytes) = finding, !digests.isDisjoint(with: keyDigests(in: bytes)) else { return }
-            copies.append(file.realPath)
+            guard case .text(let bytes) = finding else { return }
+            for digest in digests.intersection(keyDigests(in: bytes)) {
+                copies[digest, default: []].append(file.realPath)
+            }
         }
-        return copies.sorted()
+        return copies
     }
 
     private static func keyDigests(in bytes: [UInt8]) -> [String] {

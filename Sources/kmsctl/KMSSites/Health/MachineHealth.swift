@@ -48,7 +48,9 @@ package struct MachineHealth {
         try addAdministrator(options)
         if let web { addWebServer(web) }
         var system = MachineFacts()
-        system.probeUnits(timers, hasNginx: web?.nginx.isDefault == true, lastRuns: lastRuns, at: Timestamp.now.seconds)
+        system.probeUnits(
+            timers, hasNginx: web?.nginx.isDefault == true && web?.nginx.isAbsent == false, lastRuns: lastRuns,
+            at: Timestamp.now.seconds)
         if geteuid() == 0, (state == nil && !folders.isEmpty) || web?.needsOwnAlarm == true {
             system.probeAlarm(timers, isNeeded: true)
         }
@@ -62,7 +64,7 @@ package struct MachineHealth {
         let named = try path.map { try LocalNginx(path: $0) }
         var kind = FindingKind.startFails
         do {
-            guard let nginx = try named ?? LocalNginx.ifReadable() else { return }
+            guard let nginx = try named ?? LocalNginx.ifServing() else { return }
             kind = .checkFailed
             web = try WebServerHealth(nginx, timers, options)
         } catch {

@@ -15,7 +15,7 @@ struct RunRecord: Codable {
     /// When the costly probes last found no problem.
     private var lastThoroughPass: Int64?
 
-    static func path(of nginx: LocalNginx) -> String { nginx.configuration.pidFile + ".kms-run" }
+    static func path(of nginx: LocalNginx) -> String { nginx.statePrefix + ".kms-run" }
 
     static func path(of folder: RenewerFolder) -> String { folder.path + "/kmsctl-renew/last-run" }
 

@@ -19,6 +19,14 @@ struct SiteRules {
     /// A cause precedes its effects. The results of one rule are equally serious, so that none hides a worse one.
     var all: [Difference] {
         if case .nothing = seen.use { return [withoutBlock()] }
+        if let service = site.service {
+            let own = [
+                files(), certificate(), key(), state(of: service), nextStart(of: service), store(), fallback(),
+                upcoming(), schedule(),
+                lateness(),
+            ]
+            return own.compactMap(\.self)
+        }
         let rules: [() -> Difference?] = [
             reversion, files, certificate, key, handshake, records, store, leftovers, operation, process, fallback,
             names, formerKey, upcoming, caOutage, schedule, lateness,
@@ -33,7 +41,7 @@ struct SiteRules {
         (state, CommandFailure(code, cause, remedy: steps.isEmpty ? remedy : syncRemedy))
     }
 
-    private var syncRemedy: String { "Run `kmsctl nginx sync \(selector)`." }
+    var syncRemedy: String { "Run `kmsctl nginx sync \(selector)`." }
     private var selector: String { "--site \(site.name.shellWord)\(seen.nginxOption)" }
     private var siteArgument: String { site.name.shellWord + seen.nginxOption }
     private var adoption: String {
@@ -66,7 +74,6 @@ struct SiteRules {
         case .renewer(let renewer?):
             "On \(renewer.host), `kmsctl renewer run` obtains its certificate, or says why it cannot."
         case .sync: "`kmsctl site renew \(siteArgument)` renews it, or says why it cannot."
-        case .unit: "Run `kmsctl cert renew \(selector)`."
         case _ where seen.lacksRecord(of: site) && wasRenewedHere: "Run \(renewalAdoption)"
         case _ where site.followsURL:
             "Renew it on the server that publishes \(site.store?.chainFile ?? "its chain"), and check that URL."
@@ -138,7 +145,8 @@ struct SiteRules {
         for case let chain? in [seen.installed, seen.servedChain] {
             if chain.expiry < seen.now {
                 let renewalRemedy = leftovers()?.problem.sentence ?? newCertificateRemedy
-                let remedy = chain.der == seen.installed?.der ? renewalRemedy : "Reload NGINX."
+                let remedy =
+                    chain.der == seen.installed?.der ? renewalRemedy : "Reload \(site.service?.program ?? "NGINX")."
                 return finding(.expired, .data, "the certificate has expired (\(chain.summary))", remedy)
             }
             if seen.isRevoked(chain) {
@@ -178,7 +186,7 @@ struct SiteRules {
         return nil
     }
 
-    private func handshake() -> Difference? {
+    func handshake() -> Difference? {
         let cause = seen.served.cause ?? ""
         switch seen.served {
         case .other where seen.hasOtherListener: return (.notServed, otherListener(cause))
@@ -360,7 +368,7 @@ struct SiteRules {
 
     private func missingRenewer() -> Difference? {
         switch site.renewedBy {
-        case .sync, .unit, .renewer(.some), .manual, .unknown: return nil
+        case .sync, .renewer(.some), .manual, .unknown: return nil
         case .renewer(nil):
             return finding(
                 lackOfSchedule, .input, "its group has no renewer",

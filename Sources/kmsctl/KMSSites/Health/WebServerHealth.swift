@@ -20,11 +20,13 @@ package struct WebServerHealth {
     init?(_ nginx: LocalNginx, _ timers: Timers, _ options: ConnectionOptions) throws {
         observer = try Observer(SiteHost(nginx, options))
         observer.timers = timers
-        let sites = observer.inventory.sites
+        let sites = observer.inventory.sitesAndServices
         // A second would not cover a large server either. It gets a sample, beginning with the sites in trouble.
         statuses =
             observer.survey(sites, milliseconds: sites.count > StartTest.maxSitesForQuickTest ? 0 : 1_000).statuses
-        if statuses.isEmpty, !observer.inventory.hasServerFile { return nil }
+        if statuses.isEmpty, !observer.inventory.hasServerFile, observer.inventory.damagedServices.isEmpty {
+            return nil
+        }
     }
 
     package init(_ observer: Observer, statuses: [SiteStatus]) {
@@ -56,14 +58,13 @@ package struct WebServerHealth {
         var facts = probeNginx(isThorough: isThorough)
         if isThorough { facts.probeLoaders(observer.inventory) }
         if let failure = observer.formerKeys.failure { facts.failedProbes.append(failure) }
+        facts.failedProbes += observer.inventory.damagedServices
         for (slot, sites) in slots { facts.probe(slot, serving: sites, nginx.configuration, isThorough: isThorough) }
-        let renewed = statuses.filter { $0.site.timer != nil && !$0.hasOwnFailure }
-        guard !renewed.isEmpty || !observer.inventory.renewedOnly.isEmpty else { return facts }
+        let renewed = statuses.filter { $0.site.isRenewedBySync && !$0.hasOwnFailure }
+        guard !renewed.isEmpty else { return facts }
         let check = RenewalCheck(observer.host)
         if isThorough {
-            for site in renewed.map(\.site) + observer.inventory.renewedOnly {
-                if let timer = site.timer { _ = check.run(for: site, timer: timer, into: &facts) }
-            }
+            for status in renewed { _ = check.run(for: status.site, into: &facts) }
         } else {
             for status in renewed where status.observation.lastRenewal?.failure != nil {
                 check.addLastFailure(of: status.site, to: &facts)
@@ -76,7 +77,7 @@ package struct WebServerHealth {
     package func probeNginx(isThorough: Bool) -> MachineFacts {
         var facts = MachineFacts()
         let context = observer.host.rules.context
-        facts.probeDisk(of: nginx.directory)
+        facts.probeDisk(of: nginx.isAbsent ? Service.folder(nginx) : nginx.directory)
         facts.probeCertificateUses(observer.inventory, in: context)
         facts.probeCredentialFile(observer.inventory)
         facts.addIssuerDates(of: statuses, in: context)
@@ -105,7 +106,7 @@ package struct WebServerHealth {
 
     /// Returns nil if a site's state already says why NGINX would not start.
     package func testStart() -> Result<Void, CommandFailure>? {
-        guard !statuses.contains(where: \.preventsStart) else { return nil }
+        guard !nginx.isAbsent, !statuses.contains(where: \.preventsStart) else { return nil }
         let test = StartTest(inventory: observer.inventory, now: now)
         // On a large server, the last sync's result counts as long as it holds.
         return Result { _ = try test.run(after: isLarge ? observer.record.startTest : nil) }.mapError {
@@ -135,14 +136,20 @@ package struct WebServerHealth {
             let own = status.findings
             let failed = own.filter { $0.level == .failure }.map(\.question)
             found += own
-            if !failed.contains(.serving), !status.isUnused { found.append(serving(status)) }
+            if !failed.contains(.serving), !status.isUnused, !status.observation.awaitsSwitch {
+                found.append(serving(status))
+            }
+            if site.service != nil, status.observation.hasSigned, !own.contains(where: { $0.question == .restart }) {
+                found.append(.ok(.restart, of: site.title, "its files are in place"))
+            }
+            if case .service(_, .some) = site.origin { continue }
             guard !failed.contains(.renewal), !renewed.contains(site.key ?? "") else { continue }
             if status.hasOwnFailure {
                 found.append(.pending(.renewal, of: site.title, "another failure comes first"))
             } else if case .renewer(let renewer?) = site.renewedBy {
                 found.append(
                     .unknown(.renewal, of: site.title, "not overdue, but only \(renewer.host) can test the renewal"))
-            } else if site.timer == nil {
+            } else if !site.isRenewedBySync {
                 found.append(.notRenewed(site.title))
             } else {
                 let last = status.observation.lastRenewal
@@ -174,7 +181,8 @@ package struct WebServerHealth {
         if let doubt = doubt(about: status, isTrusted: isTrusted) { return doubt }
         guard status.observation.hasSigned else {
             return .unknown(
-                .serving, of: status.site.title, "no handshake was made", remedy: "Run `kmsctl nginx check`.")
+                .serving, of: status.site.title, "no handshake was made",
+                remedy: "Run `kmsctl \(status.site.service == nil ? "nginx check" : "service list")`.")
         }
         return .ok(.serving, of: status.site.title, "the KMS signed a handshake with a trusted chain")
     }

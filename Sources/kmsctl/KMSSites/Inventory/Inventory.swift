@@ -9,8 +9,10 @@ import OpenSSLCrypto
 package struct Inventory {
     /// The sites that NGINX serves, or should serve.
     package private(set) var sites: [Site] = []
-    /// The sites that this machine only renews.
-    package private(set) var renewedOnly: [Site] = []
+    /// The sites of the other programs, one for each `Service`.
+    package private(set) var services: [Site] = []
+    /// Why the records of further services cannot be read.
+    package private(set) var damagedServices: [CommandFailure] = []
     package let uses: CertificateUses
     let nginx: LocalNginx
     /// What an adoption has written to the module's settings.
@@ -39,14 +41,22 @@ package struct Inventory {
                 keyLines[line, default: (directive, [])].names += block.serverNames
             }
         }
-        let units = SiteUnits()
         add(adoptedSites(list))
         add(try Self.containerSites())
-        add(deployedSites(units))
         add(configuredSites(list))
         add(vanishedSites(list))
-        renewedOnly = units.sites(except: Set(sites.filter { (try? $0.unitOptions == nil) != true }.compactMap(\.key)))
+        for record in Service.read(for: nginx) {
+            do {
+                var site = Site(try record.get(), list, nginx)
+                site.store?.downloads = downloads
+                services.append(site)
+            } catch {
+                damagedServices.append(error)
+            }
+        }
     }
+
+    package var sitesAndServices: [Site] { sites + services }
 
     /// Without the joined sites that have lost their `server` blocks.
     var sitesInUse: [Site] { sites.filter { !$0.isJoined || uses.keyFiles.contains($0.keyFile) } }
@@ -73,7 +83,7 @@ package struct Inventory {
 
     /// The certificates that a command means by this name. There are two if the site has an RSA and an EC key.
     package func sites(named name: String) throws -> [Site] {
-        let all = (sites + renewedOnly).filter { $0.key != nil }
+        let all = sites.filter { $0.key != nil }
         let found = try all.named([name], what: "site with a key in the KMS")
         let exact = found.filter { $0.name == name }
         return exact.count == 1 ? exact : found

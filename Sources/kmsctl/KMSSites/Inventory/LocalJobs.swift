@@ -7,7 +7,7 @@ import KMSNginx
 import KMSSupport
 import OpenSSLCrypto
 
-/// The jobs of the sites that this machine's sync or a renewal unit renews.
+/// The jobs of the sites that this machine's sync renews.
 package struct LocalJobs {
     private let host: SiteHost
     private let challenge: HTTPChallenge
@@ -44,12 +44,6 @@ package struct LocalJobs {
     }
 
     func settings(of site: Site, inherited: [String: String]) throws -> ACMESettings {
-        if let unit = try site.unitOptions {
-            let variables = inherited.merging(unit.variables) { _, own in own }
-            return ACMESettings(
-                options: try LegoOptions(unit.words("LEGO_OPTIONS"), variables: variables),
-                stateDirectory: site.stateDirectory)
-        }
         guard let renewal = site.renewal else { throw site.notRenewedBySync }
         let former = renewal.inherited
         var challengeWords = renewal.httpPort.map(challenge.legoOptions) ?? []

@@ -42,6 +42,7 @@ package struct SiteUpgrade {
     }
 
     private func run() throws {
+        guard !nginx.isAbsent else { return }
         let isOutdated = observer.inventory.format < SiteList.currentFormat
         let separate = observer.inventory.sites.filter { site in
             guard site.entry?.isPending == false, !site.hasCombinedFile, PrivateFile.exists(site.keyFile) else {
@@ -51,6 +52,7 @@ package struct SiteUpgrade {
             return nginx.owns(site.certificateFile) ? site.store != nil : isOutdated
         }
         if !separate.isEmpty { try takeCertificates(of: separate) }
+        try takeAgentFiles()
         guard isOutdated else { return }
         try moveChallenges()
         var list = try SiteList(nginx)
@@ -102,6 +104,46 @@ package struct SiteUpgrade {
             try files.editor.apply(in: transaction)
             try transaction.testAndReload(nginx)
             try handshakes.verify(nginx)
+        }
+        try observer.refresh()
+    }
+
+    /// Sync kept each `kms-KEY.pem` current that had no timer of its own. That file stays, in case a template names it again.
+    private func takeAgentFiles() throws {
+        let sites = observer.inventory.sites.filter { site in
+            let name = site.keyFile.fileName
+            return site.hasCombinedFile && site.source?.reference != nil && name.hasPrefix("kms-")
+                && name.hasSuffix(".pem") && !Timers.isEnabled("kms-deploy@\(name.dropFirst(4).dropLast(4)).timer")
+        }
+        guard !sites.isEmpty else { return }
+        var list = try SiteList(nginx)
+        var files = SiteFiles(nginx, list)
+        var contents: [String: [UInt8]] = [:]
+        for site in sites {
+            let name = String(site.keyFile.fileName.dropFirst(4).dropLast(4))
+            let options = try? OptionsFile(path: "/etc/kms-pkcs11/deploy/\(name).conf")
+            var entry = SiteList.Entry(
+                name: name, slot: site.slot ?? "", key: site.source?.reference?.keyName(expected: name) ?? name,
+                publicKey: try CertificateChain(file: site.keyFile).publicKeyInfo.sha256, hosts: site.hosts,
+                files: [name + ".pem"], isPending: false,
+                chainURL: options?.values(of: "--chain-file").last)
+            for line in nginx.configuration.directives
+            where line.name.hasPrefix("ssl_certificate")
+                && nginx.configuration.resolve(line.value).realPath == site.keyFile
+            {
+                try files.point(line, to: entry.combinedFile, &entry).map { Output.note("\($0). Update any template") }
+            }
+            guard !entry.edits.isEmpty, !list.sites.contains(where: { $0.name == name }) else { continue }
+            list.sites.append(entry)
+            contents[nginx.file(entry.combinedFile)] = try InputFile.read(site.keyFile, what: "the site's file").bytes
+        }
+        list.editedFiles = (list.editedFiles + files.editor.files.map(\.realPath)).unique
+        try Transaction.run(nginx) { transaction in
+            try transaction.makeDirectory(nginx.directory)
+            try list.save(nginx, in: transaction)
+            for (path, content) in contents where !PrivateFile.exists(path) { try transaction.write(content, to: path) }
+            try files.editor.apply(in: transaction)
+            try transaction.testAndReload(nginx)
         }
         try observer.refresh()
     }

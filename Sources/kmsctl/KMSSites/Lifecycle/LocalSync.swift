@@ -16,9 +16,12 @@ package enum LocalSync {
     @discardableResult
     package static func run(key: String?, group: String?, _ kms: Connect, _ options: ConnectionOptions) -> Bool {
         do {
-            guard geteuid() == 0, let nginx = try LocalNginx.ifReadable() else { return false }
+            guard geteuid() == 0, let nginx = try LocalNginx.ifServing() else { return false }
             let inventory = try Inventory(nginx)
-            guard inventory.hasServerFile || inventory.sites.contains(where: { nginx.owns($0.keyFile) }) else {
+            guard
+                inventory.hasServerFile || !inventory.services.isEmpty
+                    || inventory.sites.contains(where: { nginx.owns($0.keyFile) })
+            else {
                 return false
             }
             let servers = try GroupServers(ofGroup: group, kms())
@@ -26,17 +29,36 @@ package enum LocalSync {
             let outcomes = try nginx.whileLocked { nginx in
                 let observer = try Observer(SiteHost(nginx, options.withoutOverrides))
                 SiteUpgrade.run(observer)
-                let own = observer.inventory.sites.filter { $0.isManaged && $0.key == key }
+                let own = observer.inventory.sitesAndServices.filter { $0.isManaged && $0.key == key }
                 let sync = SiteSync(observer, options: .deployment)
                 defer { sync.failure.map(warn) }
                 return try sync.run(own).filter { !$0.status.isUnused }
             }
             try kms().forgetResponses()
             outcomes.compactMap(\.failure).forEach(warn)
-            return outcomes.contains { $0.status.observation.hasSigned && !$0.status.observation.ignoresStoredChain }
+            return outcomes.contains {
+                $0.site.service == nil && $0.status.observation.hasSigned && !$0.status.observation.ignoresStoredChain
+            }
         } catch {
             warn(CommandFailure(error))
+            if (try? LocalNginx.ifReadable()) == nil { runServicesAlone(options.withoutOverrides) }
             return false
+        }
+    }
+
+    /// An NGINX configuration that cannot be read must not hold up the other programs.
+    package static func runServicesAlone(_ options: ConnectionOptions) {
+        guard geteuid() == 0, !Service.read(for: .absent).isEmpty else { return }
+        do {
+            try LocalNginx.absent.whileLocked { nginx in
+                let observer = try Observer(SiteHost(nginx, options))
+                var settings = SiteSync.Options.deployment
+                settings.coversGroup = false
+                try SiteSync(observer, options: settings).run(observer.inventory.services).compactMap(\.failure)
+                    .forEach(warn)
+            }
+        } catch {
+            warn(CommandFailure(error))
         }
     }
 

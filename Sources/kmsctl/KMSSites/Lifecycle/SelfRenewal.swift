@@ -48,7 +48,9 @@ package struct SelfRenewal {
     package func forget() throws {
         let names = sites.filter(\.isRenewedBySync).map(\.name)
         guard !names.isEmpty else { return }
-        try nginx.whileLocked { try SiteRelease($0, sites: names, for: .removalFromKMS, reportingWith: options).apply() }
+        try nginx.whileLocked { nginx in
+            try SiteRelease(nginx, sites: names, for: .removalFromKMS, reportingWith: options).apply()
+        }
     }
 
     private func host(_ nginx: LocalNginx) throws -> SiteHost { try SiteHost(nginx, options.withoutOverrides) }

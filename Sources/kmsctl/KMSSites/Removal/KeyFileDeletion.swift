@@ -92,6 +92,7 @@ package final class KeyFileDeletion: SiteChange {
         if !users.gaps.isEmpty {
             caveats.append("The search for other users of the files could not cover \(Output.firstFew(users.gaps)).")
         }
+        let pending = try Inventory(nginx).services.compactMap(\.service).filter(\.isPending)
         var slots: [String: (session: SharedSession, backup: LastBackup?)] = [:]
         try Progress.each(candidates, "testing keys") { site, files in
             let slot = try slots[site.slot] ?? connect(session(site.slot))
@@ -103,9 +104,16 @@ package final class KeyFileDeletion: SiteChange {
             for file in files {
                 var item: Item = Item(file: file, key: site.key)
                 try checkContent(&item)
+                for service in pending where service.stem == site.name {
+                    item.add(
+                        "\(service.program) has not moved to the KMS yet.",
+                        remedy: "`\(service.command)` prints the steps.",
+                        isOverridden: overrides.used)
+                }
                 if case let found = users.users(of: file.target), !found.isEmpty {
                     item.add(
-                        "\(FileUsers.clause(found)) it.", remedy: "If that is no use, add --allow-used.",
+                        "\(FileUsers.clause(found)) it.",
+                        remedy: "See `kmsctl help service add`. If the file is not used, add --allow-used.",
                         isOverridden: overrides.used)
                 }
                 if let (reason, remedy) = Self.missingBackup(of: key, named: site.key, slot.backup) {

@@ -5,6 +5,7 @@ import Glibc
 import KMSAdmin
 import KMSChains
 import KMSClient
+import KMSFleet
 import KMSModel
 import KMSNginx
 import KMSSupport
@@ -65,9 +66,11 @@ package final class SiteRelease: SiteChange {
             directives += NginxDirective.all(in: contents[file] ?? [], of: file)
         }
         editor = ConfigurationEditor(contents)
-        let all = try Inventory(nginx, list).sitesInUse
+        let inventory = try Inventory(nginx, list)
+        let all = inventory.sitesInUse + inventory.services
         let hasOthers = all.contains { $0.isManaged && !chosen.contains($0.entry?.name ?? "") }
         answersRenewer = (hasOthers || staysInGroup) && !challenge.installed.nameDirectories.isEmpty
+        try refuseServices(among: inventory.services)
         try restore(directives)
         removeChallenges(among: directives)
         removeModuleLine()
@@ -101,6 +104,17 @@ package final class SiteRelease: SiteChange {
                 "Unless NGINX still uses the KMS, kmsctl also removes the API key, CA and settings that it installed."
                     + " To adopt again, repeat `kmsctl server add`.")
         }
+    }
+
+    /// Only a renewer's or a bought certificate reaches a service without NGINX's site.
+    private func refuseServices(among all: [Site]) throws {
+        let needed = Set(sites.filter { purpose == .undo || $0.renewal != nil || $0.chainURL != nil }.map(\.name))
+        guard let service = all.compactMap(\.service).first(where: { needed.contains($0.stem) }) else { return }
+        throw CommandFailure(
+            .refused, "\(service.program) follows \(service.host), so nothing was changed",
+            remedy:
+                "Give it another key and certificate, and run `kmsctl service remove \(service.program) --site \(service.host.shellWord)\(nginx.option)`."
+        )
     }
 
     /// What an undo ends beside the sites' own lines and files.
@@ -138,7 +152,7 @@ package final class SiteRelease: SiteChange {
         let files = self.files
         let dependent = all.filter { site in
             if let source = site.source { return source.isInKMS == true && !files.contains(site.keyFile) }
-            return site.entry == nil
+            return site.entry == nil && site.service == nil
         }
         guard !dependent.isEmpty else { return nil }
         return CommandFailure(
@@ -293,7 +307,8 @@ package final class SiteRelease: SiteChange {
         connection.timeout = min(connection.timeout, 5)
         let used =
             try Inventory(nginx.reread(), rest).sitesInUse.compactMap(\.key) + sites.filter(\.hadEngineKey).map(\.key)
-        SentReports.withdraw(Set(sites.map(\.key)).subtracting(used), of: nginx, connection)
+        let keys = Set(sites.map(\.key)).subtracting(used)
+        SentReports.withdraw(of: nginx, connection) { keys.contains($0.key) && $0.service == nil }
     }
 
     /// Returns the remaining sites. The list is last, so that an interrupted run can be repeated.
@@ -307,9 +322,10 @@ package final class SiteRelease: SiteChange {
                 remedy: "Move it away, and repeat the command.")
         }
         try Transaction.remove(own, from: current)
-        let all = try Inventory(current, rest).sitesInUse
+        let inventory = try Inventory(current, rest)
+        let all = inventory.sitesInUse + inventory.services
         let remaining = all.filter(\.isManaged)
-        let needsTimer = remaining.contains { ($0.hasCombinedFile && !$0.hasOwnTimer) || $0.entry?.usesTimer == true }
+        let needsTimer = remaining.contains { $0.hasCombinedFile || $0.entry?.usesTimer == true }
         if !needsTimer, !needsChallenge, !staysInGroup, nginx.isDefault, SyncTimer.isEnabled() {
             try SyncTimer.disable()
         }
@@ -319,8 +335,8 @@ package final class SiteRelease: SiteChange {
         try state.save(remaining, current)
         for site in sites where site.renewal != nil { try Site(site, nginx).renewalState.forget() }
         if !needsChallenge { for directory in challenge.directories.reversed() { rmdir(directory) } }
-        let hasJoinedSites = remaining.contains(where: \.isJoined)
-        guard rest.sites.isEmpty, !staysInGroup, !hasJoinedSites else {
+        let hasFollowers = remaining.contains { $0.isJoined || $0.service != nil }
+        guard rest.sites.isEmpty, !staysInGroup, !hasFollowers else {
             try Transaction.run(current) { try rest.save(nginx, in: $0) }
             return all
         }

@@ -7,8 +7,6 @@ import KMSFleet
 package enum RenewedBy {
     /// This machine's `kmsctl nginx sync`.
     case sync(SiteRenewal)
-    /// This machine's `kms-renew@KEY`, with its options file.
-    case unit(Result<OptionsFile, CommandFailure>)
     /// The group's renewer, which can be this machine. It is nil if the group has lost it.
     case renewer(RenewerRecord?)
     /// Another web server, which keeps the certificates to itself.
@@ -23,9 +21,7 @@ package enum RenewedBy {
     package init(local: RenewedBy = .unknown, record: SiteRecord?, renewer: RenewerRecord?) {
         switch (local, record?.renewal) {
         case (.sync, _), (_, nil): self = local
-        case (_, .renewer?) where renewer != nil: self = .renewer(renewer)
-        case (.unit, _): self = local
-        case (_, .renewer?): self = .renewer(nil)
+        case (_, .renewer?): self = .renewer(renewer)
         case (_, .server?): self = .server(name: record?.adoptedBy)
         case (_, .manual?): self = .manual
         }
@@ -35,14 +31,14 @@ package enum RenewedBy {
     var hasTakenOver: Bool {
         switch self {
         case .sync, .renewer(.some): true
-        case .unit, .renewer(nil), .server, .manual, .unknown: false
+        case .renewer(nil), .server, .manual, .unknown: false
         }
     }
 
     /// The sentence that says where a command for the site's CA works.
     package var place: String {
         switch self {
-        case .sync, .unit: "Run this command as root on this machine."
+        case .sync: "Run this command as root on this machine."
         case .renewer(let record?): "Run this command as root on the renewer, \(record.host)."
         case .renewer(nil): "Its group has no renewer. Run `kmsctl renewer setup` on one machine."
         case .server(let name): "Run this command as root on the web server \(name ?? "that adopted it")."

@@ -18,7 +18,7 @@ package struct SiteVariables {
 
     /// The glob patterns of all options files that can have credentials of lego.
     package static var patterns: [String] {
-        Unit.allCases.flatMap { [$0.sharedFile, $0.folder + "/*"] }.unique + [SiteUnits.renewalFile(of: "*")]
+        Unit.allCases.flatMap { [$0.sharedFile, $0.folder + "/*"] }.unique
     }
 
     init(of unit: Unit = .sync) {

@@ -21,6 +21,9 @@ struct GroupServers {
 
     private var live: [FleetTable.Server] { servers.filter { $0.last_report != nil && !$0.is_silent } }
 
+    /// Those of them that can answer a challenge.
+    private var withNginx: [FleetTable.Server] { live.filter { $0.lacks_nginx != true } }
+
     /// The servers that have never reported, such as those that are not adopted.
     var unknown: [String] { servers.filter { $0.last_report == nil }.map(\.name) }
 
@@ -33,7 +36,7 @@ struct GroupServers {
     }
 
     func allAnswer(for thumbprint: String) -> Bool {
-        unknown.isEmpty && live.allSatisfy { $0.challenges?.thumbprint == thumbprint }
+        unknown.isEmpty && withNginx.allSatisfy { $0.challenges?.thumbprint == thumbprint }
     }
 
     /// Whether this machine is one of them.
@@ -63,7 +66,7 @@ struct GroupServers {
     private func unsynced(for names: [String], after chain: CertificateChain?, thumbprint: String) -> [String] {
         let served: Set<String> = Set(chain?.establishedNames ?? [])
         let new: [String] = names.filter { !served.contains($0) }
-        return live.filter { server in
+        return withNginx.filter { server in
             guard let challenges = server.challenges else { return !new.isEmpty }
             return challenges.thumbprint != thumbprint || !Set(challenges.newNames).isSuperset(of: new)
         }.map { title(of: $0.name, host: $0.host) }.unique
@@ -71,7 +74,7 @@ struct GroupServers {
 
     /// The likely causes of a failed HTTP challenge.
     func challengeRemedy(for names: [String], after chain: CertificateChain?, thumbprint: String) -> String {
-        let outdated: [String] = live.filter { $0.challenges == nil }.map(\.name)
+        let outdated: [String] = withNginx.filter { $0.challenges == nil }.map(\.name)
         let groups: [(cause: String, servers: [String])] = [
             ("Not adopted", unknown),
             ("Not synced", (unsynced(for: names, after: chain, thumbprint: thumbprint) + outdated).unique),

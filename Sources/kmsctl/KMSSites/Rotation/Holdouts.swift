@@ -18,7 +18,10 @@ package struct Holdouts: Equatable {
         let digests = Set(versions.map(\.digest))
         let group = GroupServers(reports.servers)
         let behind = reports.servings.filter { $0.site.isInUse && $0.site.publicKey.map(digests.contains) != false }
-        following = behind.filter { $0.standing != .silent }.map { group.title(of: $0.server, host: $0.host) }.unique
+        following =
+            behind.filter { $0.standing != .silent }.map { serving in
+                (serving.site.service.map { $0 + " on " } ?? "") + group.title(of: serving.server, host: serving.host)
+            }.unique
         let silent = behind.filter { $0.standing == .silent }.map { group.title(of: $0.server, host: $0.host) }
         let restored = reports.servers.filter { $0.role == .server && $0.predates_restore == true }.map(\.name)
         unheard = (silent + group.unknown + restored).unique

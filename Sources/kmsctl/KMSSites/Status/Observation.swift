@@ -105,6 +105,16 @@ package struct Observation {
     /// Whether NGINX may still serve a lost file, but no handshake from this machine reaches the site.
     var hasUnknownSurvivor: Bool = false
 
+    /// Whether a service still has its own key, as far as kmsctl can tell.
+    var awaitsSwitch: Bool = false
+    /// Whether a service has started before its variables or settings were written.
+    var needsRestart: Bool = false
+    var sendsOnlyLeaf: Bool = false
+    /// See `ServiceFiles.gap`.
+    var serviceGap: String?
+    /// Whether a file under /etc names a service's files; nil after a quick check.
+    var isNamedInConfiguration: Bool?
+
     // The KMS and the store.
     var kms: KMS = .notAsked
     var stored: Stored = .unknown

@@ -90,6 +90,8 @@ extension Observer {
         throws
     {
         guard let chain = seen.storedChain, var record = seen.record else { return }
+        // NGINX's site answers for its renewal.
+        if case .service(_, .some) = site.origin { return }
         if let name = site.entry?.record?.adoptedBy, name == record.adoptedBy {
             record.renewal = record.renewal.corrected(isSelfRenewed: site.isRenewedBySync)
         }
@@ -101,7 +103,7 @@ extension Observer {
             if record.usesHTTPChallenge { seen.challengeGap = failure }
         }
         site.renewedBy = RenewedBy(local: site.renewedBy, record: record, renewer: renewer)
-        guard let renewer, record.usesHTTPChallenge else { return }
+        guard let renewer, record.usesHTTPChallenge, site.service == nil else { return }
         seen.challengeGap = challengeTest.gap(for: chain.siteNames, of: renewer, asksNginx: depth == .full)
     }
 

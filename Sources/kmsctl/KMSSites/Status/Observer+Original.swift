@@ -7,6 +7,7 @@ import OpenSSLCrypto
 extension Observer {
     /// Compares the certificate files that the site had before its adoption with what it has now.
     func original(of site: Site, _ seen: Observation) -> Observation.Original {
+        if case .service(_, let entry) = site.origin { return newerChain(of: entry, seen) }
         var files: Set<String> = []
         // The last edit of a file has the latest digest.
         for edit in site.originalEdits.reversed() where files.insert(edit.source).inserted {

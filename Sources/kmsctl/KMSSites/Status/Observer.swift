@@ -34,6 +34,7 @@ package final class Observer {
         let clients = OtherACMEClient.find(near: files, root: host.nginx.searchRoot).values.joined()
         return FileUsers(host.nginx, of: files, ignoring: clients.flatMap(\.directories).unique)
     }()
+    private(set) lazy var serviceUsers: FileUsers = inventory.services.compactMap(\.service).users(host.nginx)
     private(set) lazy var hasLostSettings: Bool = inventory.connection.map(ModuleSettings.hasLostParts) ?? false
     private var slots: [String?: SlotView] = [:]
     /// Parsing a certificate is the largest cost of a site.
@@ -63,10 +64,14 @@ package final class Observer {
         if site.isManaged {
             readStoreAndKMS(of: &site, depth, into: &seen)
             seen.original = original(of: site, seen)
-            if depth == .full { findSurvivor(of: site, into: &seen) }
+            if depth == .full, site.service == nil { findSurvivor(of: site, into: &seen) }
             seen.schedule = timers.map { schedule(of: site, $0) } ?? .running
         }
-        askNginx(about: site, depth, into: &seen)
+        if let service = site.service {
+            ask(service, depth, into: &seen)
+        } else {
+            askNginx(about: site, depth, into: &seen)
+        }
         if !site.isManaged, site.usesKMS, !seen.hasSigned { readForeignKey(of: &site, depth, into: &seen) }
         readRenewalState(of: site, into: &seen)
         return SiteStatus(site, seen)
@@ -122,7 +127,7 @@ package final class Observer {
 
     /// The slots of the managed sites. A server that has joined without a site has the first one.
     var groupSlots: [SlotView] {
-        let labels = inventory.sites.filter(\.isManaged).map { $0.slot ?? host.firstSlot }.unique
+        let labels = inventory.sitesAndServices.filter(\.isManaged).map { $0.slot ?? host.firstSlot }.unique
         return (labels.isEmpty && inventory.hasServerFile ? [nil] : labels).compactMap(slot(labeled:))
     }
 
@@ -147,7 +152,7 @@ package final class Observer {
     // MARK: Configuration and files
 
     private func use(of site: Site) -> Observation.Use {
-        guard site.isManaged else { return .ownFiles }
+        guard site.isManaged, site.service == nil else { return .ownFiles }
         let uses = inventory.uses
         let edits = site.entry?.edits ?? []
         if site.entry != nil, !host.nginx.owns(site.certificateFile) { return .original(site.certificateFile) }
@@ -267,7 +272,7 @@ package final class Observer {
         guard let state = try? site.renewalState else { return }
         let known = [seen.installed, seen.servedChain, seen.storedChain].compactMap(\.self) + seen.history
         seen.revoked = Set(known.filter(state.isRevoked).map(\.fingerprint))
-        guard site.timer != nil else { return }
+        guard site.isRenewedBySync else { return }
         let renewal = state.read()
         seen.lastRenewal = renewal.lastResult
         seen.renewalFacts = RenewalNeed.Facts(
@@ -278,13 +283,6 @@ package final class Observer {
     private func schedule(of site: Site, _ timers: Timers) -> Observation.Schedule {
         if case .container = site.origin { return .running }
         guard site.hasCombinedFile else { return .running }
-        if case .unit = site.renewedBy, Systemd.isRunning, let timer = site.timer, !timers.isRunning(timer) {
-            return .doubtful(Timers.remedy(for: timer))
-        }
-        if site.hasOwnTimer {
-            let timer = Timers.deployment(of: site.name)
-            return timers.isRunning(timer) ? .running : .doubtful(Timers.remedy(for: timer))
-        }
         let hasRunLately = record.lastRun ?? .min > host.rules.now - 2 * 3_600
         guard Systemd.isRunning, host.nginx.isDefault,
             site.renewal?.usesTimer != false || timers.isRunning(SyncTimer.name)
@@ -302,7 +300,7 @@ package final class Observer {
 extension SiteStatus {
     /// Whether the quick check, or the last sync, gives a reason for a full one.
     var isSuspect: Bool {
-        if observation.renewalFacts?.hasFailedCheck == true { return true }
+        if observation.renewalFacts?.hasFailedCheck == true || site.service?.isPending == true { return true }
         let last = observation.attempts
         let isReplaced = last.certificate != nil && last.certificate != observation.installed?.fingerprint
         return !steps.isEmpty || isBroken || isUnused || last.hasDeploymentFailed || last.hasRenewalFailed || isReplaced

@@ -28,6 +28,13 @@ package struct SiteProblem {
 }
 
 extension [SiteProblem] {
+    /// A paragraph for each problem, to follow a table.
+    package var text: String {
+        map(\.failure).map { problem in
+            "\n\n" + Output.printable(problem.message) + (problem.remedy.map { "\n  -> " + Output.printable($0) } ?? "")
+        }.joined()
+    }
+
     /// Prints each problem. The last one ends the command.
     package func fail(asJSON: Bool) throws {
         for problem in dropLast() { Output.report(problem.failure, asJSON: asJSON) }

@@ -65,7 +65,7 @@ package struct SiteStatus {
 
     /// Whether its own files explain why NGINX would not start.
     var preventsStart: Bool {
-        differences.contains { $0.kind.row.question == .restart && $0.kind.level == .failure }
+        site.service == nil && differences.contains { $0.kind.row.question == .restart && $0.kind.level == .failure }
     }
 
     /// The worst difference for each question that has one.

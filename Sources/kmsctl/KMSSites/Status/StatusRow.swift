@@ -8,6 +8,8 @@ import KMSNginx
 /// A site's status as `kmsctl nginx status` prints it.
 package struct StatusRow: Encodable {
     package let site: String
+    /// The program, unless it is NGINX.
+    package let service: String?
     package let names: [String]
     package let file: String
     package let slot: String?
@@ -33,6 +35,7 @@ package struct StatusRow: Encodable {
     private init(_ status: SiteStatus, client: OtherACMEClient?) {
         let seen = status.observation
         site = status.site.name
+        service = status.site.service?.program
         names = status.site.hosts
         file = status.site.certificateFile
         slot = status.site.slot
@@ -43,7 +46,6 @@ package struct StatusRow: Encodable {
             switch status.site.renewedBy {
             case .renewer(.some): "renewer"
             case .sync: "sync"
-            case .unit: "kms-renew@"
             case _ where status.site.followsStore: "elsewhere"
             case .manual: client?.name ?? "manual"
             case .renewer(nil), .server, .unknown: client?.name ?? "unknown"

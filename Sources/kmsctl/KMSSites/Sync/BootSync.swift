@@ -17,6 +17,7 @@ package enum BootSync {
             let observer = try Observer(SiteHost(nginx, connection))
             var options = SiteSync.Options.deployment
             options.coversGroup = false
+            options.coversServices = false
             return try SiteSync(observer, options: options).run(missingSites(observer.inventory))
         }
     }

@@ -20,7 +20,7 @@ package struct SentReports: Codable {
 
     private static var suffix: String { ".kms-reports" }
 
-    static func path(of nginx: LocalNginx) -> String { nginx.configuration.pidFile + suffix }
+    static func path(of nginx: LocalNginx) -> String { nginx.statePrefix + suffix }
 
     init(of nginx: LocalNginx) { configuration = nginx.path.realPath }
 
@@ -40,7 +40,8 @@ package struct SentReports: Codable {
 
     /// - Parameter given: the path of NGINX's configuration, if it is not the default one.
     package static func resend(with finding: Finding, nginxConfiguration given: String?, _ options: ConnectionOptions) {
-        let paths = LocalNginx.guessPaths(of: given)
+        var paths = LocalNginx.guessPaths(of: given)
+        if given == nil, NginxProgram() == nil { paths.pidFile = LocalNginx.statePrefixWithoutNginx }
         let findings = [finding] + LastKnownSites.findings(pidFile: paths.pidFile)
         _ = resend(from: paths.pidFile + suffix, of: paths.configuration, options) { report in
             report.starts = finding.kind == .startFails ? false : nil
@@ -48,11 +49,12 @@ package struct SentReports: Codable {
         }
     }
 
-    /// Reports that the server no longer uses these keys. After an undo, no sync may be left to do that.
-    static func withdraw(_ keys: Set<String>, of nginx: LocalNginx, _ options: ConnectionOptions) {
+    /// Reports that the server no longer serves these sites. No sync may be left to do that.
+    static func withdraw(of nginx: LocalNginx, _ options: ConnectionOptions, where isGone: (ServerReport.Site) -> Bool)
+    {
         let sent = resend(from: path(of: nginx), of: nginx.path, options) { report in
-            let names = report.sites.filter { keys.contains($0.key) }.map(\.name)
-            report.sites.removeAll { keys.contains($0.key) }
+            let names = report.sites.filter(isGone).map(\.name)
+            report.sites.removeAll(where: isGone)
             report.findings?.removeAll { $0.parts?.allSatisfy(names.contains) == true }
         }
         sent?.save(for: nginx)

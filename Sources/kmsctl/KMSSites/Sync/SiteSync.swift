@@ -21,6 +21,8 @@ package final class SiteSync {
         package var coversGroup: Bool = true
         package var metricsFile: String?
         var isAdoption: Bool = false
+        /// Whether a site's services follow it in the same run.
+        var coversServices: Bool = true
 
         package init() {}
 
@@ -67,6 +69,7 @@ package final class SiteSync {
     private let renewalDeadline: Deadline = Deadline(milliseconds: 600_000)
 
     private var move: KeyMove? { options.renewal.newKey.map(KeyMove.init) }
+    private var answersChallenges: Bool { options.coversGroup && !observer.host.nginx.isAbsent }
     private var now: Int64 { observer.host.rules.now }
 
     package init(_ observer: Observer, options: Options) {
@@ -76,7 +79,8 @@ package final class SiteSync {
 
     /// Returns each site's status, and the steps that `run` would take. It changes nothing, and does not ask the CA.
     package func plan(_ sites: [Site]) throws -> [(status: SiteStatus, steps: [SiteStep])] {
-        try observe(sites)
+        try observe(sites.filter { $0.service == nil })
+        outcomes += check(services(of: sites))
         return try outcomes.map(\.status).map { status in
             if let failure = options.renewal.droppedNames(of: status.observation.storedChain) { throw failure }
             let certified = Set(options.renewal.names.isEmpty ? [] : status.observation.storedChain?.names ?? [])
@@ -89,10 +93,29 @@ package final class SiteSync {
 
     /// The `configuredFiles` that `run` would have.
     package func plannedFiles() throws -> [String] {
-        options.coversGroup ? try ChallengeUpdate(observer).plannedFiles() : []
+        answersChallenges ? try ChallengeUpdate(observer).plannedFiles() : []
     }
 
     package func run(_ sites: [Site]) throws -> [Outcome] {
+        let result = Result { try syncNginx(sites.filter { $0.service == nil }) }
+        try syncServices(services(of: sites))
+        try result.get()
+        try observer.formerKeys.keep(forSites: observer.inventory.sites)
+        if options.coversGroup { forgetRemovedSites() }
+        let challenges = answersChallenges ? updateChallenges() : [:]
+        failure = failure ?? observer.inventory.damagedServices.first
+        let ownFailure = failure
+        let start = options.coversGroup ? testStart() : nil
+        let others = options.coversGroup ? observeOtherSites() : []
+        try save()
+        if options.coversGroup {
+            SyncReporter(observer: observer, challenges: challenges, failure: ownFailure, start: start).send(
+                outcomes.map(\.status), others: others)
+        }
+        return outcomes
+    }
+
+    private func syncNginx(_ sites: [Site]) throws {
         if observer.isRunning {
             observer.record.awaitsFirstStart = nil
         } else if options.isAdoption {
@@ -107,20 +130,56 @@ package final class SiteSync {
             if isRepeated { observer.record[outcomes[index].site].failure = nil }
             if outcomes[index].site.isRenewedBySync { updateStore(index) }
         }
-        try updateNginx()
+        try updateServer(of: Array(outcomes.indices))
         try recordMoves()
-        try observer.formerKeys.keep(forSites: observer.inventory.sites)
-        if options.coversGroup { forgetRemovedSites() }
-        let challenges = options.coversGroup ? updateChallenges() : nil
-        let ownFailure = failure
-        let start = options.coversGroup ? testStart() : nil
-        let others = options.coversGroup ? observeOtherSites() : []
-        try save()
-        if let challenges {
-            SyncReporter(observer: observer, challenges: challenges, failure: ownFailure, start: start).send(
-                outcomes.map(\.status), others: others)
+    }
+
+    // MARK: Services
+
+    /// The services among these sites, and those that have the key of one of NGINX's.
+    private func services(of sites: [Site]) -> [Site] {
+        let names = Set(sites.map(\.name))
+        let keys = Set((sites + outcomes.map(\.site)).filter { $0.service == nil }.map(\.key))
+        return observer.inventory.services.filter {
+            options.coversServices && (names.contains($0.name) || keys.contains($0.key))
         }
-        return outcomes
+    }
+
+    /// Each program has its own transaction, so that its failure reaches no other.
+    private func syncServices(_ sites: [Site]) throws {
+        var failures: [String: CommandFailure] = [:]
+        for case let service? in sites.map(\.service) {
+            do { try ServiceFiles(service: service).update() } catch { failures[service.name] = CommandFailure(error) }
+        }
+        let first = outcomes.count
+        outcomes += check(sites)
+        for index in first..<outcomes.count {
+            if outcomes[index].depth == .full { observer.record[outcomes[index].site].failure = nil }
+            if let cause = failures[outcomes[index].site.name] {
+                fail(index, at: .deploy, cause)
+                failure = failure ?? cause
+            }
+        }
+        for indices in Dictionary(grouping: first..<outcomes.count, by: { outcomes[$0].site.service?.program }).values {
+            do {
+                try updateServer(of: indices)
+                try indices.forEach(recordSwitch)
+            } catch {
+                for index in indices { fail(index, at: .deploy, CommandFailure(error)) }
+            }
+        }
+    }
+
+    private func recordSwitch(_ index: Int) throws {
+        guard var service = outcomes[index].site.service, service.isPending,
+            outcomes[index].status.observation.hasSigned
+        else { return }
+        service.isPending = false
+        service.outdatedRun = nil
+        service.wasNamed = outcomes[index].status.observation.isNamedInConfiguration
+        try service.save(in: Transaction(service.server))
+        Output.note("\(service.program) now serves \(service.host) with the key in the KMS")
+        observeAgain(index, as: try refreshedSites()[service.name])
     }
 
     // MARK: Observing
@@ -131,17 +190,23 @@ package final class SiteSync {
         }
         try move?.check(sites, observer)
         let sites = move.map { sites.map($0.applied) } ?? sites
+        outcomes = check(sites)
+        for outcome in outcomes { try move?.checkCertified(outcome.status) }
+    }
+
+    private func check(_ sites: [Site]) -> [Outcome] {
         let checks =
             options.checksAll ? sites.map { (observer.status(of: $0, .full), .full) } : observer.checkInTurn(sites)
-        outcomes = checks.map { Outcome(status: $0.0, depth: $0.1) }
-        for outcome in outcomes { try move?.checkCertified(outcome.status) }
+        return checks.map { Outcome(status: $0.0, depth: $0.1) }
     }
 
     /// The sites that the run has left out, or that kmsctl does not manage. They go into its report.
     private func observeOtherSites() -> [SiteStatus] {
         guard observer.groupSlots.contains(where: \.takesReports) else { return [] }
         let synced = Set(outcomes.map(\.site.certificateFile))
-        let others = observer.inventory.sites.filter { !$0.isManaged || !synced.contains($0.certificateFile) }
+        let others = observer.inventory.sitesAndServices.filter {
+            !$0.isManaged || !synced.contains($0.certificateFile)
+        }
         let checks = observer.checkInTurn(others)
         for (status, depth) in checks where !status.site.isManaged { observer.record.remember(status, depth) }
         return checks.map(\.status)
@@ -150,7 +215,8 @@ package final class SiteSync {
     private func observeAgain(_ index: Int, as site: Site? = nil) {
         let site = site ?? outcomes[index].site
         observer.forget(site)
-        outcomes[index].status = observer.status(of: move?.applied(to: site) ?? site, .full)
+        outcomes[index].status = observer.status(
+            of: site.service == nil ? move?.applied(to: site) ?? site : site, .full)
     }
 
     private func fail(_ index: Int, at step: SiteStep, _ failure: CommandFailure) {
@@ -179,7 +245,9 @@ package final class SiteSync {
     /// The managed sites by their names, after a change to their files.
     private func refreshedSites() throws -> [String: Site] {
         try observer.refresh()
-        return Dictionary(observer.inventory.sites.filter(\.isManaged).map { ($0.name, $0) }) { first, _ in first }
+        return Dictionary(observer.inventory.sitesAndServices.filter(\.isManaged).map { ($0.name, $0) }) { first, _ in
+            first
+        }
     }
 
     // MARK: The store
@@ -247,13 +315,15 @@ package final class SiteSync {
         return try renewal.run() || status.state != .ok
     }
 
-    // MARK: NGINX
+    // MARK: The server
 
-    private func updateNginx() throws {
-        let pending = outcomes.indices.filter { outcomes[$0].depth == .full && outcomes[$0].status.nginxStep != nil }
+    /// - Parameter indices: the sites of NGINX, or those of one other program.
+    private func updateServer(of indices: [Int]) throws {
+        let pending = indices.filter { outcomes[$0].depth == .full && outcomes[$0].status.nginxStep != nil }
         guard !pending.isEmpty else { return }
-        try observer.formerKeys.noteReturns(among: pending.map { outcomes[$0].status })
-        let update = NginxUpdate(observer, allowsDowngrade: options.renewal.allowsDowngrade)
+        try observer.formerKeys.noteReturns(
+            among: pending.map { outcomes[$0].status }.filter { $0.site.service == nil })
+        let update = ServerUpdate(observer, allowsDowngrade: options.renewal.allowsDowngrade)
         let results = try update.run(pending.map { outcomes[$0].status })
         let current = try refreshedSites()
         for index in pending {
@@ -266,7 +336,7 @@ package final class SiteSync {
             observeAgain(index, as: current[status.site.name])
         }
         // The reload can also have repaired a site that had no step.
-        for index in Set(outcomes.indices).subtracting(pending)
+        for index in Set(indices).subtracting(pending)
         where outcomes[index].status.observation.served.cause != nil {
             observeAgain(index)
         }
@@ -344,17 +414,19 @@ package final class SiteSync {
         for outcome in outcomes { observer.record.remember(outcome.status, outcome.depth) }
         let lastFile = observer.record.metricsFile.flatMap { PrivateFile.exists($0) ? $0 : nil }
         observer.record.metricsFile = options.metricsFile.map(Target.absolute) ?? lastFile
-        if !options.checksAll { (observer.record.lastRun, observer.record.turn) = (now, (observer.record.turn ?? 0) &+ 1) }
+        if !options.checksAll {
+            (observer.record.lastRun, observer.record.turn) = (now, (observer.record.turn ?? 0) &+ 1)
+        }
         let inventory = observer.inventory
-        let isInGroup = inventory.hasServerFile || inventory.sites.contains(where: \.isManaged)
-        try observer.record.save(isInGroup ? inventory.sites.filter(\.usesKMS) : [], observer.host.nginx)
+        let isInGroup = inventory.hasServerFile || inventory.sitesAndServices.contains(where: \.isManaged)
+        try observer.record.save(isInGroup ? inventory.sitesAndServices.filter(\.usesKMS) : [], observer.host.nginx)
     }
 }
 
 extension Inventory {
-    /// The sites of a sync. Without names, these are all that have no timer of their own.
+    /// The sites of a sync. A server name also selects its services.
     package func syncedSites(named names: [String] = []) throws -> [Site] {
-        let managed = sites.filter { $0.isManaged && (!$0.hasOwnTimer || !names.isEmpty) }
+        let managed = sitesAndServices.filter(\.isManaged)
         return try managed.named(names, what: "site that kmsctl manages", hint: " See `kmsctl nginx status`.")
     }
 }

@@ -91,7 +91,7 @@ struct SyncReporter {
                 FailedRun(command: SyncTimer.command(for: nginx), cause: failure.message, since: now, mayBeOver: false))
         }
         if nginx.isDefault {
-            facts.probeUnits(Timers(), hasNginx: true, lastRuns: MachineFacts.selfReportingJobs, at: now)
+            facts.probeUnits(Timers(), hasNginx: !nginx.isAbsent, lastRuns: MachineFacts.selfReportingJobs, at: now)
         }
         return facts
     }
@@ -113,6 +113,7 @@ struct SyncReporter {
         var report = ServerReport(.server)
         report.sites = Array((rows.filter(\.isFailure) + rows.filter { !$0.isFailure }).prefix(ServerReport.maxSites))
         report.challenges = renewers.values.map(\.thumbprint).sorted().compactMap { challenges[$0] }.first
+        if nginx.isAbsent { report.lacks_nginx = true }
         if start != nil { report.starts = startFailure == nil }
         return report
     }
@@ -129,7 +130,8 @@ struct SyncReporter {
         if !seen.unusedNames.isEmpty {
             row.unusedNames = seen.unusedNames.prefix(ServerReport.maxUnusedNames).map { ServerReport.bounded($0.text) }
         }
-        if site.hasOwnCertificate { row.hasOwnCertificate = true }
+        row.service = site.service?.program
+        if site.hasOwnCertificate || (site.service != nil && !site.needsStoredChain) { row.hasOwnCertificate = true }
         // The stored record can be older than the site's last adoption.
         if site.entry != nil { row.isSelfRenewed = site.isRenewedBySync }
         if observer.slot(of: site)?.fallback != nil { row.hasFallback = true }

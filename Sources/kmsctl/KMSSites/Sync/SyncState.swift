@@ -50,14 +50,14 @@ struct SyncState: Codable {
 
     private static var suffix: String { ".kms-sync" }
 
-    private static func path(_ nginx: LocalNginx) -> String { nginx.configuration.pidFile + suffix }
+    private static func path(_ nginx: LocalNginx) -> String { nginx.statePrefix + suffix }
 
     init(pidFile: String) {
         let bytes = try? GivenFile(path: pidFile + Self.suffix, limit: 64 << 20).bytes
         if let state = try? JSONDecoder().decode(Self.self, from: Data(bytes ?? [])) { self = state }
     }
 
-    init(_ nginx: LocalNginx) { self.init(pidFile: nginx.configuration.pidFile) }
+    init(_ nginx: LocalNginx) { self.init(pidFile: nginx.statePrefix) }
 
     var targets: [TLSProbe] { sites.sorted { $0.key < $1.key }.compactMap(\.value.target) }
 
@@ -97,9 +97,7 @@ struct SyncState: Codable {
         }
         sites = Dictionary(all.map { (Self.key(of: $0), self[$0]) }) { first, _ in first }
         try PrivateFile.replace(Self.path(nginx), with: Array(JSONEncoder().encode(self)), mode: 0o600)
-        // A site with its own timer has its own metrics.
-        let synced = all.filter { $0.isManaged && !$0.hasOwnTimer }
-        if let metricsFile { try RunMetrics.write(synced.flatMap(metrics), to: metricsFile) }
+        if let metricsFile { try RunMetrics.write(all.filter(\.isManaged).flatMap(metrics), to: metricsFile) }
     }
 
     private func metrics(of site: Site) -> [RunMetrics] {

@@ -18,10 +18,6 @@ package final class Timers {
 
     package init() {}
 
-    static func renewal(of key: String) -> String { "kms-renew@\(key).timer" }
-
-    static func deployment(of key: String) -> String { "kms-deploy@\(key).timer" }
-
     static func isEnabled(_ timer: String) -> Bool { Path.isTaken("/etc/systemd/system/timers.target.wants/" + timer) }
 
     static func remedy(for timer: String) -> String {

@@ -5,35 +5,40 @@ import CommandSupport
 package struct Hook {
     /// Where it is configured, and which programs it starts. Their arguments can be secrets, and are left out.
     package let description: String
-    /// Whether it only tests, reloads, stops or starts NGINX. Any command that kmsctl does not understand does more.
-    package let onlyControlsNginx: Bool
+    /// The units that it tests, reloads, stops or starts. It is nil if the hook has any command that kmsctl does not understand.
+    package let controlledUnits: Set<String>?
 
     package init(command: String, place: String) {
         let commands = Self.commands(in: command)
         let programs = commands.compactMap { $0.first { !$0.contains("=") } }.unique
         description = programs.isEmpty ? place : "\(place) (\(Output.firstFew(programs)))"
-        onlyControlsNginx = commands.allSatisfy { words in
-            Self.controlsNginx(words) || (words.count == 1 && Self.controlsNginx(script: words[0]))
-        }
+        controlledUnits = Self.union(
+            commands.map { Self.units(of: $0) ?? ($0.count == 1 ? Self.units(ofScript: $0[0]) : nil) })
     }
 
     init(script path: String) {
         description = path
-        onlyControlsNginx = Self.controlsNginx(script: path)
+        controlledUnits = Self.units(ofScript: path)
     }
 
     /// One of acme.sh's own scripts.
     init(plugin: String, place: String) {
         description = "\(place) (\(plugin.split(separator: ",").joined(separator: ", ")))"
-        onlyControlsNginx = false
+        controlledUnits = nil
     }
 
-    private static func controlsNginx(script path: String) -> Bool {
+    package func onlyControls(_ units: Set<String>) -> Bool { controlledUnits?.isSubset(of: units) == true }
+
+    private static func union(_ parts: [Set<String>?]) -> Set<String>? {
+        parts.contains(nil) ? nil : Set(parts.compactMap(\.self).joined())
+    }
+
+    private static func units(ofScript path: String) -> Set<String>? {
         let lines = path.hasPrefix("/") ? OtherACMEClient.lines(of: path) : []
         guard let first = lines.first, first.hasPrefix("#!"),
             first.split(whereSeparator: " /".contains).contains(where: { $0 == "sh" || $0 == "bash" || $0 == "dash" })
-        else { return false }
-        return lines.filter { !$0.hasPrefix("#") }.flatMap(commands).allSatisfy(controlsNginx)
+        else { return nil }
+        return union(lines.filter { !$0.hasPrefix("#") }.flatMap(commands).map(units(of:)))
     }
 
     /// The words of each simple command, without the redirections that discard its output.
@@ -46,17 +51,20 @@ package struct Hook {
         return commands.map { $0.shellWords ?? ["…"] }.filter { !$0.isEmpty }
     }
 
-    private static func controlsNginx(_ command: [String]) -> Bool {
+    private static func units(of command: [String]) -> Set<String>? {
         let isMessage = ["echo", "printf", "logger"].contains(command.first?.fileName)
-        if isMessage { return !command.joined().contains(where: "`<>(".contains) }
-        guard !command.joined().contains(where: "$`<>()".contains) else { return false }
+        if isMessage { return command.joined().contains(where: "`<>(".contains) ? nil : [] }
+        guard !command.joined().contains(where: "$`<>()".contains) else { return nil }
         let words = command.drop { $0.fileName == "sudo" }
         let arguments = words.dropFirst().filter { !$0.hasPrefix("-") }
         switch words.first?.fileName {
-        case "true", ":", "exit", "set", "sleep", "nginx": return true
-        case "systemctl": return arguments.count == 2 && ["nginx", "nginx.service"].contains(arguments[1])
-        case "service", "invoke-rc.d", "rc-service": return arguments.count == 2 && arguments[0] == "nginx"
-        default: return false
+        case "true", ":", "exit", "set", "sleep": return []
+        case "nginx": return ["nginx"]
+        case let name? where ["postfix", "dovecot"].contains(name) && arguments == ["reload"]: return [name]
+        case "systemctl" where arguments.count > 1:
+            return Set(arguments.dropFirst().map { $0.replacing(".service", with: "") })
+        case "service", "invoke-rc.d", "rc-service": return arguments.count == 2 ? [arguments[0]] : nil
+        default: return nil
         }
     }
 }

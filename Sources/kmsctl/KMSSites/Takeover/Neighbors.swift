@@ -12,18 +12,30 @@ struct Neighbors {
     /// The clients of valid certificates that this run does not adopt, by each of their names.
     private var remaining: [String: [OtherACMEClient]] = [:]
     private let users: FileUsers
-    private let configuration: NginxConfiguration
+    /// The files with a copy of each key, by its digest.
+    private var copies: [String: [String]] = [:]
+    private let nginx: LocalNginx
+    private let planner: ServicePlanner
+    private var configuration: NginxConfiguration { nginx.configuration }
 
     /// - Parameter adopted: those of the groups that this run adopts.
     init(_ nginx: LocalNginx, _ groups: [CertificateGroup], adopted: [CertificateGroup]) {
-        configuration = nginx.configuration
+        self.nginx = nginx
+        planner = ServicePlanner(nginx)
         let directives = Set(groups.flatMap(\.members).flatMap { [$0.use.directive, $0.pair.certificate] })
         let files = directives.map { nginx.configuration.resolve($0.value) }
         let jobs = ScheduledJob.all(root: nginx.searchRoot)
         let clients = OtherACMEClient.find(near: files, root: nginx.searchRoot, jobs: jobs)
         let own = groups.flatMap { clients[$0.chain.publicKeyInfo] ?? [] }
         let searched = own.flatMap(\.paths) + files.filter { !nginx.owns($0) }
-        users = FileUsers(nginx, of: searched, except: directives, ignoring: own.flatMap(\.directories).unique)
+        // HAProxy needs key and chain in one file, so its users make a copy.
+        if PrivateFile.exists(nginx.searchRoot + "/etc/haproxy") {
+            let digests = adopted.filter(\.hasKeyFile).map(\.chain.publicKeyDigest)
+            copies = KeyCopies.find(Set(digests), besides: searched, nginx)
+        }
+        users = FileUsers(
+            nginx, of: searched + copies.values.joined(), except: directives,
+            ignoring: own.flatMap(\.directories).unique)
         self.jobs = jobs.filter(\.orders)
         self.clients = clients
         let keys = Set(adopted.map(\.chain.publicKeyInfo))
@@ -40,6 +52,11 @@ struct Neighbors {
         let files = group.members.flatMap { [$0.pair.certificate.value, $0.use.directive.value] }.map(
             configuration.resolve)
         return (clients(of: group).flatMap(\.paths) + files).flatMap(users.users).unique
+    }
+
+    func offer(for group: CertificateGroup) -> ServiceOffer {
+        let usersOfCopies = (copies[group.chain.publicKeyDigest] ?? []).flatMap(users.users)
+        return ServiceOffer(for: group, users: users(of: group), usersOfCopies: usersOfCopies, planner, nginx)
     }
 
     /// The other certificates whose renewal fails once NGINX answers every challenge for the group's names.

@@ -23,6 +23,7 @@ struct RenewalPlan {
     var details: [String] = []
     /// What to do about a program that kmsctl does not know, and that may go on renewing it.
     var unknownClientAdvice: String?
+    var offer: ServiceOffer = ServiceOffer()
 
     /// Where another server publishes its chain, and what is there now.
     var chainURL: String?
@@ -59,7 +60,7 @@ struct RenewalPlanner {
     {
         let current = entry?.renewal
         let found = neighbors.clients(of: group)
-        var plan = RenewalPlan(renewal: current)
+        var plan = RenewalPlan(renewal: current, offer: neighbors.offer(for: group))
         if case .missing(let failure) = published { plan.obstacle = failure }
         if case .found(let url, let site) = published {
             plan.chainURL = url
@@ -84,8 +85,9 @@ struct RenewalPlanner {
             plan.details.append("Renew \(group.chain.names.text) at \(renewal.server).")
         } else {
             try checkWithoutRenewal(group, found.first, &plan)
-            if group.hasKeyFile, !plan.staysWithOtherClient, case let users = neighbors.users(of: group), !users.isEmpty
-            {
+            // That client goes on serving the other programs too.
+            if plan.staysWithOtherClient { plan.offer = ServiceOffer() }
+            if group.hasKeyFile, case let users = plan.offer.otherUsers, !users.isEmpty {
                 plan.details.append(
                     "Warning: \(FileUsers.clause(users)) its files, which get no certificate that you import into the KMS."
                 )
@@ -106,7 +108,7 @@ struct RenewalPlanner {
             losses = neighbors.losses(byChallengesFor: group, port: port)
         }
         if found.isEmpty, current == nil, group.hasKeyFile || !plan.isByRenewer, group.chain.seemsToRenewAutomatically {
-            let users = neighbors.users(of: group)
+            let users = plan.offer.otherUsers
             let advice = Self.unknownClientAdvice(users: users)
             plan.unknownClientAdvice = advice
             plan.details.append(advice)
@@ -265,13 +267,15 @@ struct RenewalPlanner {
                 )
             }
             for hook in client.hooks {
-                if hook.onlyControlsNginx {
-                    plan.details.append("Sync reloads NGINX in place of the hook \(hook.description).")
+                if hook.onlyControls(plan.offer.reloadedUnits) {
+                    let programs = ["NGINX"] + plan.offer.services.map(\.program)
+                    plan.details.append(
+                        "Sync reloads \(programs.joined(separator: ", ")) in place of the hook \(hook.description).")
                 } else {
                     losses.append("the hook \(hook.description)")
                 }
             }
-            losses += neighbors.users(of: group).map {
+            losses += plan.offer.otherUsers.map {
                 "new certificates for \($0), which appears to use its files"
             }
         }
@@ -280,12 +284,12 @@ struct RenewalPlanner {
         plan.details += losses.unique.map { "Lose \($0)." }
         guard !losses.isEmpty, !options.acceptsLoss else { return }
         var remedy = "If nothing needs this, add --accept-loss."
-        if !known.isEmpty || !neighbors.users(of: group).isEmpty
-            || clients.flatMap(\.hooks).contains(where: { !$0.onlyControlsNginx })
+        if !plan.offer.otherUsers.isEmpty
+            || clients.flatMap(\.hooks).contains(where: { !$0.onlyControls(plan.offer.reloadedUnits) })
         {
-            remedy =
-                "Give other services a certificate of their own first, for other names or with DNS challenges: see nginx.md. "
-                + remedy
+            let way =
+                "For a program that kmsctl does not move, add --accept-loss, and then run `kmsctl service add` at once."
+            remedy = (plan.offer.details + [way, remedy]).joined(separator: " ")
         }
         throw CommandFailure(
             .refused,

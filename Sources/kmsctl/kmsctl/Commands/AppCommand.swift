@@ -3,6 +3,7 @@ import CommandSupport
 import FortanixAPI
 import KMSAdmin
 import KMSModel
+import KMSSupport
 import KMSTransport
 
 struct AppCommand: ParsableCommand {
@@ -19,8 +20,7 @@ struct AppCommand: ParsableCommand {
                 discussion: """
                     Its API key is the PIN of the PKCS#11 module. For example, for a program that only signs:
 
-                      kmsctl app create signer --group web=SIGN
-                      kmsctl app show-key signer
+                      kmsctl app create signer --group web=SIGN --settings signer.conf
                     """)
         }
 
@@ -35,6 +35,7 @@ struct AppCommand: ParsableCommand {
         var groups: [String]
         @Option(help: "Description of the app.")
         var description: String?
+        @OptionGroup var file: SettingsOption
         @OptionGroup var existing: ExistingOption
         @OptionGroup var options: ConnectionOptions
 
@@ -43,6 +44,7 @@ struct AppCommand: ParsableCommand {
         }
 
         func run() throws {
+            try file.check(for: name)
             let client = try AdminClient.connect(options)
             defer { client.close() }
             let grants = try GroupPermissions(groups.map { try grant($0, client) }, current: [], client)
@@ -62,8 +64,12 @@ struct AppCommand: ParsableCommand {
                 try old
                 ?? client.send(
                     .post, "/sys/v1/apps", body: request, doing: "creating app \"\(name)\"", as: App.self)
+            let written =
+                file.settings == nil
+                ? nil : try file.write(client.apiKey(of: app).text, of: app.name, SavedConnection(client.target.slot))
             try Output.show(AppView(app, nil), changed: old == nil, asJSON: options.json) {
-                "App \(app.name) \(old == nil ? "" : "exists, and ")has id \(app.appID). Get its API key: kmsctl app show-key \(app.name) --output FILE."
+                "App \(app.name) \(old == nil ? "" : "exists, and ")has id \(app.appID). "
+                    + (written ?? "Get its API key: kmsctl app show-key \(app.name) --output FILE.")
             }
         }
 

@@ -64,6 +64,7 @@ extension AppCommand {
             let client = try AdminClient.connect(options)
             defer { client.close() }
             let app = try client.app(name)
+            try destination.file.check(for: app.name)
             if keepOld != nil { try checkNoOlderKey(app, client) }
             struct ResetRequest: Encodable {
                 var secret_size: Int
@@ -96,6 +97,11 @@ extension AppCommand {
 /// Where an API key goes.
 struct KeyDestination: ParsableArguments {
     @OptionGroup var place: OutputOption
+    @OptionGroup var file: SettingsOption
+
+    func validate() throws {
+        if place.output != nil, file.settings != nil { throw ValidationError("Specify either --output or --settings.") }
+    }
 
     func deliver(_ app: App, isNew: Bool = false, _ client: AdminClient, _ options: ConnectionOptions) throws {
         let state = try client.credential(of: app)
@@ -123,6 +129,12 @@ struct KeyDestination: ParsableArguments {
         }
         var result = Result(app_id: app.appID, name: app.name, api_key: key, old_key_valid_until: oldEnd)
         if isNew { result.changed = true }
+        if let sentence = try file.write(key, of: app.name, SavedConnection(client.target.slot)) {
+            (result.api_key, result.output) = (nil, file.settings)
+            return try Output.show(result, asJSON: options.json) {
+                sentence + (isNew ? " Restart the programs that read it." : "")
+            }
+        }
         if let file = try place.file() {
             if state.isVoteSuspended { result.previous_key_file = try keepPreviousKey(file, replacedBy: key) }
             try PrivateFile.write(Array((key + "\n").utf8), to: file)

@@ -14,7 +14,7 @@ struct CertificateRenew: ParsableCommand {
                 To renew a site now, use `kmsctl site renew NAME`. This command also serves keys without a site.
 
                 kmsctl creates the CSR and runs the ACME client lego with the options after "--". Without them, it \
-                uses those of the adopted site, or /etc/kms-pkcs11/renew/KEY.conf. \
+                uses those of the adopted site. \
                 A certificate is due when the CA suggests it, or else after two \
                 thirds of its lifetime. It is also due if it lacks a --domain, if the ACME server has changed, or if \
                 the key has none. For example:
@@ -50,21 +50,13 @@ struct CertificateRenew: ParsableCommand {
     }
 
     func run() throws {
-        let hasOwnOptions = !legoOptions.isEmpty || Self.hasUnit(for: key)
+        let hasOwnOptions = !legoOptions.isEmpty
         let subject = try CertificateSubject(
             for: .change, key: key, site, chainFile: store.chainFile, state: directory.state, options,
             needsCA: !hasOwnOptions,
             isKey: hasOwnOptions)
         let order = RenewalOrder(subject: subject, settings: settings, isTest: dryRun, options: options, report: report)
         if !legoOptions.isEmpty { return try order.run(subject.job(with: legoOptions)) }
-        if subject.needsUnitOptions(hasUnit: Self.hasUnit(for: subject.key)) {
-            var command = try Self.withUnitOptions(of: subject.key, omitting: domains.names.isEmpty ? [] : ["--domain"])
-            if let key, key != subject.key {
-                command.site.site = key
-                command.key = nil
-            }
-            return try command.run()
-        }
         guard let job = try subject.job() else { throw subject.lackOfJob }
         try checkOptions(of: subject)
         try order.run(job)

@@ -13,7 +13,7 @@ struct CertificateRevoke: ParsableCommand {
             discussion: """
                 The default is the current certificate, which the next renewal then replaces. To avoid an outage, \
                 renew and deploy first, and revoke with --previous. Without lego's options after "--", kmsctl uses \
-                those of the adopted site, or /etc/kms-pkcs11/renew/KEY.conf.
+                those of the adopted site.
                 """)
     }
 
@@ -46,14 +46,8 @@ struct CertificateRevoke: ParsableCommand {
 
     func run() throws {
         let subject = try choice.subject(
-            for: .stop, options, state: directory.state, needsCA: legoOptions.isEmpty && !Self.hasUnit(for: choice.key))
+            for: .stop, options, state: directory.state, needsCA: legoOptions.isEmpty)
         let name = subject.key
-        if legoOptions.isEmpty, subject.needsUnitOptions(hasUnit: Self.hasUnit(for: name)) {
-            return try Self.withUnitOptions(
-                of: name,
-                omitting: ["--domain", "--new-key", "--force", "--dry-run", "--metrics-file"]
-            ).run()
-        }
         guard var job = try legoOptions.isEmpty ? subject.job(orders: false) : subject.job(with: legoOptions) else {
             throw subject.lackOfJob
         }

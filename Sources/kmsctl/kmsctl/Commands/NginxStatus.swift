@@ -46,9 +46,6 @@ struct NginxStatus: ParsableCommand {
                 row.names.first ?? row.site, row.key, day(row.not_after), row.renewed_by, day(row.renews_at),
                 row.state)
         }
-        let problems = SiteProblem.all(in: statuses).map(\.failure).map { problem in
-            "\n\n" + Output.printable(problem.message) + (problem.remedy.map { "\n  -> " + Output.printable($0) } ?? "")
-        }
-        return table.text(empty: "This NGINX has no TLS site.") + problems.joined()
+        return table.text(empty: "This NGINX has no TLS site.") + SiteProblem.all(in: statuses).text
     }
 }

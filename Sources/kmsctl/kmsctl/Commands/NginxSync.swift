@@ -9,7 +9,7 @@ import KMSSites
 struct NginxSync: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "sync", abstract: "Renew and deploy the certificates of all sites, with one reload.",
+            commandName: "sync", abstract: "Renew and deploy the certificates of all sites and services.",
             discussion:
                 "It renews the adopted sites that are due, and deploys the stored chains. It repairs what differs, or fails and names it. It prints nothing if nothing has changed."
         )
@@ -59,7 +59,7 @@ struct NginxSync: ParsableCommand {
         settings.checksAll = !sites.names.isEmpty
         settings.coversGroup = options.slot == nil
         settings.metricsFile = report.metricsFile
-        let local = try reporting(.startFails) { try LocalNginx(path: nginx.nginxConf) }
+        let local = try reporting(.startFails) { try machine() }
         try local.whileLocked { nginx in
             CAUpdate.updateModule(isDryRun: dryRun)
             let observer = try reporting(.runFailed) { try Observer(SiteHost(nginx, options)) }
@@ -75,6 +75,16 @@ struct NginxSync: ParsableCommand {
                 try SyncReport.fail(outcomes, includesNeeds: true, asJSON: options.json)
                 if let failure = sync.failure { throw failure }
             }
+        }
+    }
+
+    private func machine() throws -> LocalNginx {
+        guard nginx.nginxConf == nil else { return try LocalNginx(path: nginx.nginxConf) }
+        do {
+            return try LocalNginx.ifServing() ?? LocalNginx(path: nil)
+        } catch {
+            if !dryRun { LocalSync.runServicesAlone(options) }
+            throw error
         }
     }
 

@@ -55,6 +55,7 @@ struct ServerCommand: ParsableCommand {
         @Flag(
             help: "Use an existing app of this name that this command did not create. Its API key goes into the file.")
         var reuseApp: Bool = false
+        @OptionGroup var module: SettingsOption
         @OptionGroup var documents: PrintOption
         @OptionGroup var options: ConnectionOptions
 
@@ -79,6 +80,9 @@ struct ServerCommand: ParsableCommand {
             guard (1...30 * 86_400).contains(validFor?.seconds ?? 1) else {
                 throw ValidationError("--valid-for must be from 1s to 30d.")
             }
+            if module.settings != nil, output != nil || documents.isChosen {
+                throw ValidationError("--settings takes the place of the server file, so omit --output and --print.")
+            }
             if documents.isChosen, output != nil || validFor != nil || reuseApp || !serverEndpoint.isEmpty {
                 throw ValidationError("--print writes no file, so it takes only --group.")
             }
@@ -96,7 +100,8 @@ struct ServerCommand: ParsableCommand {
             let target: Target = try options.target(for: .servers)
             guard target.slot.hasFortanixAPI || target.slot.group != nil else { throw OtherKMS.lackOfServers }
             let path = output ?? name + ".kms"
-            if path != "-" { try checkPlace(path) }
+            if path != "-", module.settings == nil { try checkPlace(path) }
+            try module.check(for: name)
             let kms: any KeyManager = try target.connect(options)
             defer { kms.close() }
             var server: any ServerEntry = try kms.server(named: name)
@@ -117,6 +122,10 @@ struct ServerCommand: ParsableCommand {
             if !isNew { Output.note(noteOnEarlierCredential(at: target)) }
             if serverEndpoint.isEmpty, file.endpoints.allSatisfy(Target.isLoopback) {
                 Output.note("\(target.endpoint) works only on this machine. For another one, add --server-endpoint URL")
+            }
+            if let sentence = try module.write(file.apiKey.text, of: name, file.connection) {
+                let result = ["name": name, "group": group.name, "output": module.settings]
+                return try Output.show(result, changed: !wasServer, asJSON: options.json) { sentence }
             }
             if path == "-" {
                 Output.print(file.content.text)

@@ -61,16 +61,7 @@ struct SiteRenew: ParsableCommand {
         var settings = Renewal.Options()
         settings.isForced = true
         settings.allowsDowngrade = downgrade.allowDowngrade
-        if !subject.isRenewedByLocalRenewer, let unit = try subject.site?.unitOptions {
-            settings.names = try unit.values(of: "--domain").map(DomainOptions.parse)
-            settings.rotatesKey = unit.words("KMSCTL_OPTIONS").contains("--new-key")
-        }
         guard !drop.isEmpty else { return settings }
-        if let kept = drop.first(where: settings.names.contains) {
-            throw CommandFailure(
-                .refused, "the site's timer would add \(kept.text) again",
-                remedy: "First remove its --domain from \(SiteUnits.renewalFile(of: subject.key)).")
-        }
         let chain = try subject.withKMS(.read) { try subject.source.current(subject.key, $0) }
         let names = chain.siteNames.map(AlternativeName.init(text:))
         settings.names = names.filter { !drop.contains($0) }
@@ -116,9 +107,8 @@ extension CertificateSubject {
         guard let servings = try withKMS(.read, { try $0.servings(ofKey: key) }) else { return nil }
         return servings.filter { serving in
             // This machine's last report can be older than its configuration.
-            guard serving.site.isInUse, own == nil || serving.host != ServerReport(.server).host else {
-                return false
-            }
+            let isOwnNginx = own != nil && serving.host == ServerReport.hostName && serving.site.service == nil
+            guard serving.site.isInUse, !isOwnNginx else { return false }
             return !Set(serving.site.unusedNames ?? []).isSuperset(of: names.map(\.text))
         }.map(\.server).unique
     }

@@ -190,7 +190,7 @@ struct CertificateSubject {
         if let renewer {
             return try renewer.job(forKey: key, store.current(key, renewer.session.get()), orders: orders)
         }
-        guard case .local(let site, let nginx) = place, site.timer != nil else { return nil }
+        guard case .local(let site, let nginx) = place, site.isRenewedBySync else { return nil }
         return try LocalJobs(SiteHost(nginx, nil)).job(for: site) { try connect(.change) }
     }
 
@@ -207,24 +207,12 @@ struct CertificateSubject {
         return job
     }
 
-    /// Whether a command without lego's options takes them from a renewal unit's file, or has to ask for them.
-    func needsUnitOptions(hasUnit: Bool) -> Bool {
-        switch place {
-        case _ where renewer != nil: return false
-        case .stored: return false
-        case .local(let site, _): return hasUnit && !site.isRenewedBySync
-        case .key where hasUnit: return true
-        case .key:
-            switch renewedBy {
-            case .renewer, .server: return false
-            case .sync, .unit, .manual, .unknown: return true
-            }
-        }
-    }
-
     /// The error for a site without a job, which names the machine that has one.
     var lackOfJob: CommandFailure {
         var remedy = renewedBy.place
+        if siteName == nil {
+            remedy += " Or specify lego's options after --, such as: -- --email ADDRESS --accept-tos --http."
+        }
         if let site, store.isRemote { remedy = site.notRenewedBySync.remedy ?? remedy }
         return CommandFailure(
             .input, "this machine does not renew \(siteName ?? key), and has no ACME account for it", remedy: remedy)
@@ -322,7 +310,7 @@ struct CertificateSubject {
         }
     }
 
-    /// Deploys the stored chain, and fails unless NGINX then serves it.
+    /// Deploys the stored chain, and fails unless NGINX and the services then serve it.
     func deploy(allowsDowngrade: Bool) throws {
         guard isServedHere, case .local(let site, let nginx) = place else { return }
         var module = options

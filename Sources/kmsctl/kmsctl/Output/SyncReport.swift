@@ -35,7 +35,7 @@ enum SyncReport {
     static func show(_ outcomes: [SiteSync.Outcome], asJSON: Bool) throws {
         for outcome in outcomes where outcome.completed != nil {
             let site = outcome.site
-            let expiry = outcome.status.observation.servedChain.map { Timestamp(seconds: $0.expiry).rfc3339 }
+            let expiry = outcome.status.observation.installed.map { Timestamp(seconds: $0.expiry).rfc3339 }
             if asJSON {
                 try Output.line(Event(site: site.name, file: site.certificateFile, not_after: expiry))
             } else {

@@ -12,20 +12,22 @@ package final class RenewalCheck {
     }
 
     private let jobs: LocalJobs
-    private let usesSyncTimer: Bool
-    private var environments: [String: [String: String]] = [:]
+    private let isTimed: Bool
+    private lazy var environment: Result<[String: String], any Error> = Result {
+        try isTimed ? Timers.environment(of: SyncTimer.name) : ProcessInfo.processInfo.environment
+    }
     /// Sites with the same setup share one test.
     private var results: [Setup: Result<CAOutage?, any Error>] = [:]
 
     package init(_ host: SiteHost) {
         jobs = LocalJobs(host)
-        usesSyncTimer = host.nginx.isDefault
+        isTimed = host.nginx.isDefault && Systemd.isRunning && SyncTimer.isEnabled()
     }
 
     /// Returns a description of what was tested, or nil if it has added a problem to the facts.
-    package func run(for site: Site, timer: String, into facts: inout MachineFacts) -> String? {
+    package func run(for site: Site, into facts: inout MachineFacts) -> String? {
         do {
-            let (outage, summary) = try test(site, timer: timer)
+            let (outage, summary) = try test(site)
             guard let outage else { return summary }
             if !facts.caOutages.contains(where: { $0.url == outage.url }) { facts.caOutages.append(outage) }
         } catch {
@@ -43,23 +45,19 @@ package final class RenewalCheck {
         }
     }
 
-    private func test(_ site: Site, timer: String) throws -> (outage: CAOutage?, summary: String) {
-        let isTimed = (usesSyncTimer || !site.isRenewedBySync) && Systemd.isRunning && Timers.isEnabled(timer)
-        let inherited =
-            try environments[timer] ?? (isTimed ? Timers.environment(of: timer) : ProcessInfo.processInfo.environment)
-        environments[timer] = inherited
-        let settings = try jobs.settings(of: site, inherited: inherited)
+    private func test(_ site: Site) throws -> (outage: CAOutage?, summary: String) {
+        let settings = try jobs.settings(of: site, inherited: environment.get())
         let setup = Setup(
             server: settings.options.server, stateDirectory: settings.stateDirectory,
             variables: settings.options.environment.variables)
-        let file = site.isRenewedBySync ? SyncTimer.optionsFile : "the unit's options file"
-        let result = results[setup] ?? Result { try Self.test(settings.lego, optionsFile: file) }
+        let result = results[setup] ?? Result { try Self.test(settings.lego, optionsFile: SyncTimer.optionsFile) }
         results[setup] = result
         let outage = try result.get()
         if let gap = jobs.challengeGap(of: site, hosts: site.entry?.hosts ?? []) { throw gap }
         if let failure = try jobs.lastFailure(of: site) { throw failure }
         return (
-            outage, "lego runs and \(setup.server) responds, in the environment of \(isTimed ? timer : "this shell")"
+            outage,
+            "lego runs and \(setup.server) responds, in the environment of \(isTimed ? SyncTimer.name : "this shell")"
         )
     }
 

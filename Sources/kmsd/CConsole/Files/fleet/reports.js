@@ -56,7 +56,7 @@ import { ask } from "../api.js";
  * @property {string} host
  * @property {number} last_report
  * @property {Standing} standing
- * @property {{ key: string, name: string, serial?: string, not_after?: number, public_key?: string, state: string, cause?: string }} site
+ * @property {{ key: string, name: string, serial?: string, not_after?: number, public_key?: string, state: string, cause?: string, service?: string }} site
  */
 
 /** @typedef {{ sites: Site[], servers: Server[], site_troubles: Trouble[], server_troubles: Trouble[] }} Fleet */

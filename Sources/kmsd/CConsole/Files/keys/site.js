@@ -67,9 +67,9 @@ export function siteExpiryNote(object, sites) {
  * @param {import("../fleet/reports.js").Serving[]} users
  */
 function serverNames(claim, users) {
-  const clones = (/** @type {string} */ app) => users.filter(({ server }) => server === app).length;
-  const named = users.slice(0, maxNamedServers).flatMap(({ server, host, standing }, index) =>
-    [index > 0 && ", ", name(clones(server) > 1 ? `${server} on ${host}` : server), standing === "silent" && " (silent)"]);
+  const clones = (/** @type {string} */ app) => new Set(users.filter(({ server }) => server === app).map(({ host }) => host)).size;
+  const named = users.slice(0, maxNamedServers).flatMap(({ server, host, standing, site }, index) =>
+    [index > 0 && ", ", name(clones(server) > 1 ? `${server} on ${host}` : server), site.service && name(` (${site.service})`), standing === "silent" && " (silent)"]);
   return users.length > 0 && h("li", {}, h("strong", {}, `${users.length} ${users.length === 1 ? "server uses" : "servers use"} ${claim}: `),
     ...named, users.length > maxNamedServers && `, and ${users.length - maxNamedServers} more`);
 }

@@ -16,9 +16,9 @@ export async function site(place) {
   if (!site) return view(back, heading("Not found"), h("p", {}, "This site was removed, or is in a group that you cannot access."));
   const [items, [object]] = await Promise.all([servings({ key }), ask("GET", "/crypto/v1/keys", { query: { name: key } })]);
   const machines = new Map(servers.map((server) => [JSON.stringify([server.name, server.host]), server]));
-  const list = await servingList(place, { subject: "Server", items, sites, none: "No server has reported this site.", cell({ server, host }) {
+  const list = await servingList(place, { subject: "Server", items, sites, none: "No server has reported this site.", cell({ server, host, site: { service } }) {
     const machine = machines.get(JSON.stringify([server, host]));
-    return h("div", {}, machine ? h("a", { href: serverAddress(machine) }, name(server)) : name(server), remark(host));
+    return h("div", {}, machine ? h("a", { href: serverAddress(machine) }, name(server)) : name(server), remark(host), remark(service));
   } });
   return view(back, heading(name(siteTitle(site)), siteStatus(site)), adviceFor(site),
     panel("Details", facts([

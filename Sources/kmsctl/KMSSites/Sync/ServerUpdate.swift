@@ -7,8 +7,8 @@ import KMSNginx
 import KMSSupport
 import OpenSSLCrypto
 
-/// Takes the steps of several sites that change what NGINX loads, with one test and one reload.
-final class NginxUpdate {
+/// Takes the steps of several sites that change what one server loads, with one test and one reload.
+final class ServerUpdate {
     private typealias Job = (site: Site, slot: SlotView, deployment: Deployment)
 
     private let observer: Observer
@@ -23,6 +23,7 @@ final class NginxUpdate {
 
     /// Returns the result of each site by its name.
     func run(_ statuses: [SiteStatus]) throws -> [String: Result<Deployment.Outcome, CommandFailure>] {
+        if let service = statuses.first?.site.service { return run(statuses, of: service) }
         let byStep = Dictionary(grouping: statuses, by: \.nginxStep)
         if statuses.contains(where: { Path.parent(of: $0.site.keyFile) == nginx.directory }) {
             try Transaction(nginx.server).makeDirectory(nginx.directory)
@@ -31,12 +32,43 @@ final class NginxUpdate {
         let referenced = (byStep[.writeReference] ?? []).filter { status in
             attempt([status.site]) { try writeReference(status) }
         }
-        try nginx.excludingAgents { deploy(statuses.compactMap(job)) }
+        try nginx.excludingAgents { deploy(statuses.compactMap(job), in: Transaction(nginx.server)) }
         try recordOriginals(byStep[.deployOriginal] ?? [])
         if !referenced.isEmpty {
             attempt(referenced.map(\.site)) {
                 try nginx.excludingAgents { try Transaction(nginx.server).testAndReload(nginx) }
             }
+        }
+        return results
+    }
+
+    private func run(_ statuses: [SiteStatus], of program: Service) -> [String: Result<
+        Deployment.Outcome, CommandFailure
+    >] {
+        // Without the provider, a reload can end the program.
+        let byUse = Dictionary(grouping: statuses) { status in
+            guard let service = status.site.service, service.isPending else { return true }
+            return status.observation.installed != nil && !status.observation.needsRestart
+        }
+        for job in (byUse[false] ?? []).compactMap(job) {
+            attempt([job.site]) { try job.deployment.install() }
+        }
+        let transaction = Transaction(program.server)
+        deploy((byUse[true] ?? []).compactMap(job), in: transaction)
+        for case (let site, let service?) in statuses.map({ ($0.site, $0.site.service) }) where service.isPending {
+            guard case .failure(var failure)? = results[site.name], failure.code == .unreachable else { continue }
+            failure.remedy = "Set the lines that `\(service.command)` prints, and restart \(service.program)."
+            results[site.name] = .failure(failure)
+        }
+        // A program has no test. If it has rejected the file, it would not start with it either.
+        for status in byUse[true] ?? [] where status.observation.hasSigned {
+            let file = status.site.keyFile
+            guard case .failure(var failure)? = results[status.site.name],
+                PrivateFile.exists(Transaction.backup(of: file))
+            else { continue }
+            _ = try? transaction.rollBack(only: [file])
+            if !PrivateFile.exists(Transaction.backup(of: file)) { failure.message += "; it was rolled back" }
+            results[status.site.name] = .failure(failure)
         }
         return results
     }
@@ -96,17 +128,18 @@ final class NginxUpdate {
     private func job(for site: Site, file: String, store: ChainStore?, key: String? = nil) -> Job? {
         guard let slot = observer.slot(of: site), let key = key ?? site.key, let store else { return nil }
         let deployment = Deployment(
-            key: key, store: store, output: file, server: nginx.server, rules: observer.host.rules, connect: slot.kms)
+            key: key, store: store, output: file, server: site.service?.server ?? nginx.server,
+            rules: observer.host.rules, connect: slot.kms)
         deployment.allowsDowngrade = allowsDowngrade
         deployment.fillsGap = true
         return (site, slot, deployment)
     }
 
-    private func deploy(_ jobs: [Job]) {
-        let transaction = Transaction(nginx.server)
+    private func deploy(_ jobs: [Job], in transaction: Transaction) {
         let changed = jobs.filter { job in
             do {
-                return try job.deployment.prepare(observer.inventory.uses, in: transaction)
+                return try job.deployment.prepare(
+                    job.site.service == nil ? observer.inventory.uses : nil, in: transaction)
             } catch {
                 job.slot.notice(CommandFailure(error))
                 results[job.site.name] = .failure(CommandFailure(error))
@@ -123,8 +156,8 @@ final class NginxUpdate {
         for job in changed { results[job.site.name] = job.deployment.result }
         // One file that NGINX rejects must not hold back the others.
         guard !hasPassed, changed.count > 1, (try? transaction.test()) != nil else { return }
-        deploy(Array(changed.prefix(changed.count / 2)))
-        deploy(Array(changed.dropFirst(changed.count / 2)))
+        deploy(Array(changed.prefix(changed.count / 2)), in: Transaction(nginx.server))
+        deploy(Array(changed.dropFirst(changed.count / 2)), in: Transaction(nginx.server))
     }
 
     private func writeReference(_ status: SiteStatus) throws {

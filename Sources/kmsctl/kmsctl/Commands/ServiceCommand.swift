@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+import ArgumentParser
+import CommandSupport
+import KMSAdmin
+import KMSFleet
+import KMSNginx
+import KMSSites
+
+struct ServiceCommand: ParsableCommand {
+    static var configuration: CommandConfiguration {
+        CommandConfiguration(
+            commandName: "service", abstract: "Let other TLS servers on this machine follow a site.",
+            subcommands: [Add.self, List.self, Remove.self])
+    }
+
+    struct Add: ParsableCommand {
+        static var configuration: CommandConfiguration {
+            CommandConfiguration(
+                abstract: "Give a program a site's certificate, and keep it current.",
+                discussion: """
+                    Run it as root on the program's machine. For example:
+
+                      kmsctl service add postfix --site mail.example.com
+
+                    It prints the lines for the program's configuration, which it never edits. A repeat prints them again. \
+                    `kmsctl nginx sync` deploys each new certificate, also on a machine without NGINX.
+                    """)
+        }
+
+        @Argument(
+            help: """
+                \(ServiceProgram.all.map(\.name).joined(separator: ", ")), or your name for another program. That needs \
+                --address, --user, and --unit or --reload-command.
+                """)
+        var program: String
+        @Option(help: ArgumentHelp("Server name of the site, or the name of its key.", valueName: "name"))
+        var site: String
+        @Option(
+            help: ArgumentHelp("File from `kmsctl server add`, to connect a machine without NGINX.", valueName: "file"))
+        var serverFile: String?
+        @Option(
+            help: ArgumentHelp(
+                "Where the program serves TLS. Default: a port that it listens on.", valueName: "[host:]port"))
+        var address: String?
+        @Option(
+            name: .customLong("starttls"), help: ArgumentHelp("What it speaks there before TLS.", valueName: "protocol")
+        )
+        var startTLS: StartTLS?
+        @Flag(help: "The program does not serve TLS there yet, so skip that test.")
+        var newListener: Bool = false
+        @Option(help: ArgumentHelp("The user who loads the key.", valueName: "name"))
+        var user: String?
+        @Option(help: ArgumentHelp("Its systemd unit, which gets the provider's variables.", valueName: "name"))
+        var unit: String?
+        @Option(
+            help: ArgumentHelp("Shell command that reloads it. kmsctl runs it once as a test.", valueName: "command"))
+        var reloadCommand: String?
+        @Option(help: ArgumentHelp("A new path for the certificate, which becomes a link.", valueName: "file"))
+        var certFile: String?
+        @Option(help: ArgumentHelp("A new path for the key reference, which becomes a link.", valueName: "file"))
+        var keyFile: String?
+        @Option(help: ArgumentHelp("Follow this file or HTTPS URL. --site is then the key's name.", valueName: "file"))
+        var chainFile: String?
+        @Flag(help: "Do not enable the systemd timer. Run `kmsctl nginx sync` from cron instead.")
+        var noTimer: Bool = false
+        @OptionGroup var nginx: NginxOption
+        @OptionGroup var options: ConnectionOptions
+
+        func run() throws {
+            var request = ServiceRequest(program: program)
+            request.user = user
+            request.unit = unit
+            request.reloadCommand = reloadCommand
+            request.address = address
+            request.startTLS = startTLS
+            request.certificateFile = certFile
+            request.keyFile = keyFile
+            request.chainFile = chainFile
+            request.isNewListener = newListener
+            let file = try serverFile.map(ServerAccess.readFile)
+            let added = try ServiceCommand.changing(nginx, options) {
+                try $0.add(request, site: site, file: file, usesTimer: !noTimer)
+            }
+            try Output.show(added.steps, changed: added.isNew, asJSON: options.json) {
+                (added.steps.lines + [added.note].compactMap(\.self)).printableText
+            }
+        }
+    }
+
+    struct List: ParsableCommand {
+        static var configuration: CommandConfiguration {
+            CommandConfiguration(
+                abstract: "List the services, after a handshake with each. It fails if one has a failure.")
+        }
+
+        @OptionGroup var nginx: NginxOption
+        @OptionGroup var options: ConnectionOptions
+
+        func run() throws {
+            let observer = try Observer(SiteHost(nginx.orAbsent(), options))
+            observer.timers = Timers()
+            let statuses = observer.survey(observer.inventory.services, milliseconds: nil).statuses
+            let rows = StatusRow.all(statuses)
+            try Output.show(rows, asJSON: options.json) {
+                var table = Table("PROGRAM", "SITE", "ADDRESS", "KEY", "EXPIRES", "STATE")
+                for (row, status) in zip(rows, statuses) {
+                    table.add(
+                        row.service, row.names.first, status.site.service?.probe.address.text, row.key,
+                        row.not_after.map { String($0.prefix { $0 != "T" }) }, row.state)
+                }
+                return table.text(empty: "This machine has no service.") + SiteProblem.all(in: statuses).text
+            }
+            if let damage = observer.inventory.damagedServices.first { throw damage }
+            if let problem = statuses.first(where: { $0.severity == .failure })?.problem {
+                throw ExitCode(problem.code.exit.command.status)
+            }
+        }
+    }
+
+    struct Remove: ParsableCommand {
+        static var configuration: CommandConfiguration {
+            CommandConfiguration(abstract: "Delete a service's files and credential. The site stays in the KMS.")
+        }
+
+        @Argument(help: "Name of the program.")
+        var program: String
+        @Option(help: ArgumentHelp("Only this one of its sites.", valueName: "name"))
+        var site: String?
+        @Flag(help: "Remove it although a file under /etc still names its files.")
+        var force: Bool = false
+        @OptionGroup var nginx: NginxOption
+        @OptionGroup var options: ConnectionOptions
+
+        func run() throws {
+            let removed = try ServiceCommand.changing(nginx, options) {
+                try $0.remove(program: program, site: site, isForced: force)
+            }
+            try Output.show(["sites": removed.map(\.host)], changed: true, asJSON: options.json) {
+                removed.map { "\($0.program) no longer follows \($0.host)." }.printableText
+            }
+        }
+    }
+
+    private static func changing<Value>(
+        _ nginx: NginxOption, _ options: ConnectionOptions, _ body: (ServiceChange) throws -> Value
+    )
+        throws -> Value
+    {
+        Environment.disableCoreDumps()
+        Interruption.explain("interrupted; no program's configuration was changed. Repeat the command.")
+        return try nginx.orAbsent().whileLocked { try body(ServiceChange($0, options)) }
+    }
+}
+
+extension StartTLS: ExpressibleByArgument {}
+
+extension NginxOption {
+    fileprivate func orAbsent() throws -> LocalNginx {
+        try nginxConf.map { try LocalNginx(path: $0) } ?? LocalNginx.ifReadable() ?? .absent
+    }
+}
