@@ -128,7 +128,6 @@ FIGURES = [
     Figure("Handshakes/s, P-256: libp11, SoftHSM by p11-kit", rate(RemoteSoftHSM(P256))),
     Figure("Handshakes/s, P-256: libp11, kmsd at 50 ms", rate(BlockingKMS(P256, 50))),
     Figure("Handshakes/s, P-256: libp11, SoftHSM by p11-kit at 50 ms", rate(RemoteSoftHSM(P256, 50))),
-    Figure("Handshakes/s, P-256: HAProxy, kmsd at 50 ms", rate(OtherServer(P256, 50, program=pausing.haproxy))),
     Figure(
         "Handshakes/s, P-256: Traffic Server, kmsd at 50 ms",
         rate(OtherServer(P256, 50, program=pausing.traffic_server)),

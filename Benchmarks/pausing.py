@@ -1,9 +1,10 @@
 """The servers that pause a TLS handshake while the KMS signs, each with one thread for its connections."""
 
+import json
 from pathlib import Path
 
 import nginx
-from processes import free_port
+from processes import clean_environment, free_port, run
 from sites import Site
 from tokens import Token
 
@@ -19,7 +20,7 @@ defaults
     timeout connect 60s
     timeout server 60s
 frontend page
-    bind 127.0.0.1:{port} ssl crt {directory}/site.pem ssl-min-ver TLSv1.3 no-tls-tickets
+    bind 127.0.0.1:{port} ssl crt {file} ssl-min-ver TLSv1.3 no-tls-tickets
     http-request return status 204
 """
 
@@ -38,13 +39,23 @@ CONFIG proxy.config.ssl.server.private_key.path STRING /
 """
 
 
-def haproxy(directory: Path, token: Token, site: Site) -> nginx.Server:
-    (directory / "site.pem").write_text(site.certificate.read_text())
-    (directory / "site.pem.key").write_text(site.key.read_text())
+def haproxy(directory: Path, file: Path, port: int, environment: dict[str, str] | None = None) -> nginx.Server:
     configuration = directory / "haproxy.cfg"
-    port = free_port()
-    configuration.write_text(HAPROXY.format(port=port, directory=directory))
-    return nginx.Server(["haproxy", "-db", "-f", configuration], directory, port, *nginx.provider(token))
+    configuration.write_text(HAPROXY.format(port=port, file=file))
+    return nginx.Server(["haproxy", "-db", "-f", configuration], directory, port, None, environment)
+
+
+def add_service(directory: Path, token: Token, key: str, site: Site, port: int) -> dict:
+    """The empty NGINX only keeps the command away from this machine's own."""
+    settings = directory / "kms-pkcs11.conf"
+    settings.touch(0o600)
+    settings.write_text(Path(token.environment["KMS_PKCS11_CONF"]).read_text() + f'api_key = "{token.pin}"\n')
+    (directory / "nginx.conf").write_text(f"pid {directory}/pid; events {{}}")
+    (directory / "kms.so").symlink_to(token.module.with_name("libkms_openssl.so"))
+    command = (token.module.with_name("kmsctl"), "service", "add", "haproxy", "--json", "--no-timer", "--new-listener")
+    options = ("--site", key, "--chain-file", site.certificate, f"--address={port}", "--reload-command=true")
+    environment = clean_environment(KMS_PKCS11_CONF=str(settings), OPENSSL_MODULES=str(directory))
+    return json.loads(run(*command, *options, "--nginx-conf", directory / "nginx.conf", env=environment).stdout)
 
 
 def traffic_server(directory: Path, token: Token, site: Site) -> nginx.Server:

@@ -9,7 +9,7 @@ from signatures import KmsdSigns, LibcurlSigns, ModuleSigns, OpenBaoSigns, OpenS
 from sites import P256, RSA
 from table import Result, Target, at_least, at_most, margin, number
 from testbed import Subject
-from tls_servers import HTTP3, KeyFile, KeyInKMS, KMSUnderNginx, LoneHandshake, SoftHSM
+from tls_servers import HTTP3, HAProxyKeyFile, HAProxyService, KeyFile, KeyInKMS, KMSUnderNginx, LoneHandshake, SoftHSM
 from turns import Sample
 
 
@@ -59,6 +59,8 @@ RATIOS = [
     ),
     Ratio("NGINX, P-256: OpenBao at 50 ms ÷ key file", KeyInKMS(P256, 50, openbao=True), KeyFile(P256), at_least(0.6)),
     Ratio("NGINX, P-256: kmsd ÷ SoftHSM", KeyInKMS(P256), SoftHSM(P256)),
+    Ratio("HAProxy, P-256: service with kmsd ÷ key file", HAProxyService(), HAProxyKeyFile()),
+    Ratio("HAProxy, P-256: service with kmsd at 50 ms ÷ key file", HAProxyService(P256, 50), HAProxyKeyFile()),
     Ratio("HTTP/3, P-256: kmsd at 50 ms ÷ kmsd at 0 ms", HTTP3(P256, 50), HTTP3(P256), at_least(0.9)),
     Ratio("Worker CPU, RSA-2048: kmsd ÷ key file", KeyInKMS(RSA), KeyFile(RSA), at_most(0.6), cpu=True),
     Ratio("Worker CPU, P-256: kmsd ÷ key file", KeyInKMS(P256), KeyFile(P256), at_most(1.25), cpu=True),

@@ -6,7 +6,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import nginx
+import pausing
 from debian_roots import nginx_module_for
+from processes import free_port
 from remote_token import behind_p11_kit
 from sites import P256, Site, with_private_key
 from testbed import Testbed
@@ -52,6 +54,27 @@ class KeyFile(TLSServer):
             return nginx.Nginx(directory, self.workers, site.key, site.certificate, "")
         main, environment = nginx.kms_setup(bed.kmsd.token(), directory, bed.build.nginx_module)
         return nginx.Nginx(directory, self.workers, site.key, site.certificate, main, None, environment)
+
+
+class HAProxyKeyFile(TLSServer):
+    def serve(self, bed: Testbed, directory: Path) -> nginx.Server:
+        site = with_private_key(self.kind, "site", directory)
+        (directory / "site.pem").write_text(site.certificate.read_text() + site.key.read_text())
+        return pausing.haproxy(directory, directory / "site.pem", free_port())
+
+
+class HAProxyService(TLSServer):
+    """HAProxy with the files and variables of `kmsctl service add`."""
+
+    def serve(self, bed: Testbed, directory: Path) -> nginx.Server:
+        key, port = f"{directory.name}-key", free_port()
+        (site,) = bed.kmsd.sites(self.kind, [key])
+        token = bed.kmsd.at_distance(self.latency, bed)
+        steps = pausing.add_service(directory, token, key, site, port)
+        variables = dict(variable.split("=", 1) for variable in steps["variables"])
+        return pausing.haproxy(
+            directory, steps["certificate_file"], port, variables | {"KMS_PKCS11_MODULE": str(token.module)}
+        )
 
 
 class SoftHSM(TLSServer):

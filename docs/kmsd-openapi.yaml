@@ -2773,6 +2773,7 @@ components:
         state: { $ref: '#/components/schemas/ReportText' }
         failure: { type: boolean }
         cause: { $ref: '#/components/schemas/ReportText' }
+        service: { allOf: [ { $ref: '#/components/schemas/ReportText' } ], description: The program that serves the site. Absent for NGINX. }
         own_certificate: { type: boolean, description: The server does not take its certificate from the stored chain }
         self_renewed: { type: boolean, description: The server has adopted the site with a renewal of its own }
         fallback: { type: boolean, description: A second KMS signs with its key during an outage }
@@ -2789,6 +2790,7 @@ components:
         challenges: { $ref: '#/components/schemas/ReportedChallenges' }
         problem: { allOf: [ { $ref: '#/components/schemas/ReportText' } ], description: A failure that `findings` may lack. Only 0.5.0 and earlier send it. }
         starts: { type: boolean, description: Whether NGINX would start again. Absent if that was not tested. }
+        lacks_nginx: { type: boolean, description: The machine has only services }
         second_kms: { $ref: '#/components/schemas/SecondKMSs' }
         unmanaged_keys: { $ref: '#/components/schemas/UnmanagedKeys' }
         findings: { $ref: '#/components/schemas/ReportedFindings' }
@@ -2906,6 +2908,7 @@ components:
               challenges: { $ref: '#/components/schemas/ReportedChallenges' }
               problem: { type: string, description: Its first failure that concerns no single site }
               starts: { type: boolean, description: Whether its NGINX would start again }
+              lacks_nginx: { type: boolean, description: It has only services }
               second_kms: { $ref: '#/components/schemas/SecondKMSs' }
               unmanaged_keys: { $ref: '#/components/schemas/UnmanagedKeys' }
               predates_restore: { type: boolean, description: Its last report has come back with a backup }

@@ -35,7 +35,7 @@ final class FaultyServer: ServerControl {
 
     // MARK: Files
 
-    var siteFile: String { web.kind == .deployed ? "kms-www.pem" : "kms/www.pem" }
+    var siteFile: String { "kms/www.pem" }
 
     func text(of name: String) -> String { String(decoding: web.files[name] ?? Data(), as: UTF8.self) }
 

@@ -32,17 +32,15 @@ struct RenewalNeedTests {
 
     @Test(
         arguments: [
-            (false, .renewer, true, "the renewer, kms"), (true, .renewer, true, "the renewer, kms"),
-            (false, .renewer, false, "has no renewer"), (true, .renewer, false, "on this machine"),
-            (false, .server, true, "the web server web1"), (false, .manual, true, "Ask its CA"),
-            (true, .manual, false, "on this machine"), (false, nil, true, "the machine that renews it"),
-        ] as [(Bool, SiteRecord.Renewal?, Bool, String)])
-    func whoRenews(hasUnit: Bool, stored: SiteRecord.Renewal?, hasRenewer: Bool, place: String) {
+            (.renewer, true, "the renewer, kms"), (.renewer, false, "has no renewer"),
+            (.server, true, "the web server web1"), (.manual, true, "Ask its CA"),
+            (nil, true, "the machine that renews it"),
+        ] as [(SiteRecord.Renewal?, Bool, String)])
+    func whoRenews(stored: SiteRecord.Renewal?, hasRenewer: Bool, place: String) {
         var record = stored.map { SiteRecord($0) }
         record?.adoptedBy = "web1"
         let renewer = RenewerRecord(
             host: "kms", thumbprint: "", acmeServer: "", usesDNS: false, httpPort: 80, importedKeys: nil)
-        let local: RenewedBy = hasUnit ? .unit(.failure(CommandFailure(.input, "unreadable"))) : .unknown
-        #expect(RenewedBy(local: local, record: record, renewer: hasRenewer ? renewer : nil).place.contains(place))
+        #expect(RenewedBy(record: record, renewer: hasRenewer ? renewer : nil).place.contains(place))
     }
 }

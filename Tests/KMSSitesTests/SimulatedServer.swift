@@ -13,7 +13,7 @@ import Testing
 
 /// A web server with one site, or with those that a test adds. Its files are real, and its NGINX, KMS, CA and clock are fakes.
 final class SimulatedServer {
-    enum Kind: CaseIterable { case adoptedWithRenewal, adopted, deployed, joined }
+    enum Kind: CaseIterable { case adoptedWithRenewal, adopted, joined }
 
     /// A `server` block as NGINX has loaded it.
     private struct Block {
@@ -73,7 +73,7 @@ final class SimulatedServer {
         try folder.write(kms.versions[0].pem().text, to: "www.key")
         try folder.write(hasOwnKeyFile ? reference : reference + pem, to: keyFile)
         if kind == .adoptedWithRenewal { try folder.write(pem, to: "kms/www.crt") }
-        if [.deployed, .joined].contains(kind) { kms.stored = chain } else { try writeList(adopting: chain) }
+        if kind == .joined { kms.stored = chain } else { try writeList(adopting: chain) }
         try configure(usesKMS: true)
         blocks = [Block(names: chain.names, chain: chain, needsKMS: true)]
     }
@@ -93,7 +93,7 @@ final class SimulatedServer {
 
     func path(_ name: String) -> String { folder.path.realPath + "/" + name }
 
-    private var keyFile: String { kind == .deployed ? "kms-www.pem" : hasOwnKeyFile ? "kms/www.key" : "kms/www.pem" }
+    private var keyFile: String { hasOwnKeyFile ? "kms/www.key" : "kms/www.pem" }
 
     /// Writes nginx.conf as a template would, from before or after the adoption.
     func configure(usesKMS: Bool) throws {

@@ -108,9 +108,7 @@ final class SyncPropertyTests {
     /// Checks the property, and returns the cause of a failure.
     private func syncTwice(_ server: SimulatedServer) throws -> String? {
         guard let outcome = try server.sync() else {
-            // Without its file and its line, nothing is left of an agent's site.
-            let isGone = server.kind == .deployed && server.files["kms-www.pem"] == nil
-            try #require(isGone || (server.kind == .joined && !server.usesKMS), comment)
+            try #require(server.kind == .joined && !server.usesKMS, comment)
             return "the site is gone"
         }
         story.append("SYNC: \(outcome.status.state)")

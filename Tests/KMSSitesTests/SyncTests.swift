@@ -92,7 +92,7 @@ struct SyncTests {
     }
 
     @Test func neitherAPlaceholderNorAStandbysOlderChainReplacesACertificate() throws {
-        let server = try FaultyServer(.deployed)
+        let server = try FaultyServer(.joined)
         let old = try #require(server.web.kms.stored)
         try server.install(server.chain())
         server.web.kms.isAtFallbackNode = true
@@ -100,8 +100,9 @@ struct SyncTests {
         server.web.kms.isAtFallbackNode = false
         server.web.kms.stored = try .placeholder(for: old.publicKeyInfo, names: old.names, rules: server.rules())
         _ = try syncInVain(server)
-        server.web.kms.stored = old
-        #expect(try server.sync().failure == nil && server.web.loaded?.der == old.der)
+        server.web.clock.advance(days: 1)
+        server.web.kms.stored = try server.chain()
+        #expect(try server.sync().failure == nil && server.web.loaded?.der == server.web.kms.stored?.der)
     }
 
     @Test func aRevokedChainIsNotInstalled() throws {

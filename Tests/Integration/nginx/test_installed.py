@@ -2,6 +2,7 @@
 
 import itertools
 import time
+import tomllib
 
 import pytest
 
@@ -86,7 +87,7 @@ def test_commands_of_scripts(reader):
         "nginx -t",
         "nginx -s reload",
         "kmsctl doctor",
-        "kmsctl doctor --api-key-file /etc/kms-pkcs11/api-key",
+        "kmsctl doctor --api-key-file /etc/kms-pkcs11/kms-pkcs11.conf",
     ):
         result = machine("env", "-i", path, "HOME=/root", "sh", "-c", command, check=False)
         assert result.returncode == 0, output_of(result)
@@ -105,7 +106,7 @@ def test_another_user_needs_the_variables_only(reader):
     machine("systemctl", "start", "kmsd")
     variables = {
         "FORTANIX_API_ENDPOINT": "https://kms.example.com:8443",
-        "FORTANIX_API_KEY": machine.read("/etc/kms-pkcs11/api-key").strip(),
+        "FORTANIX_API_KEY": tomllib.loads(machine.read("/etc/kms-pkcs11/kms-pkcs11.conf"))["api_key"],
         "SSL_CERT_FILE": "/etc/kms-pkcs11/ca.pem",
     }
     machine("chmod", "600", "/etc/kms-pkcs11/kms-pkcs11.conf")
@@ -128,7 +129,7 @@ def test_the_vendors_configuration_is_not_hidden(reader, left):
         if left:
             machine.write(ours, left)
         assert f"Read from {vendors}." in reader.shell("kmsctl config check")
-        pin = machine.read("/etc/kms-pkcs11/api-key").strip()
+        pin = tomllib.loads(machine.read("/etc/kms-pkcs11/kms-pkcs11.conf"))["api_key"]
         assert "www-example-com" in as_nobody(reader, "pkcs11-tool", "--module", MODULE, "--login", "--pin", pin, "-O")
     finally:
         machine("mv", "/root/ours", ours)

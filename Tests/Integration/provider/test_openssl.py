@@ -129,7 +129,7 @@ def test_key_with_an_arn_as_its_name(site, way, tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("sample", ["openssl-cloudhsm.cnf", "haproxy/openssl.cnf"])
+@pytest.mark.parametrize("sample", ["openssl-cloudhsm.cnf"])
 def test_commands_of_the_page_with_the_samples(root, site, tmp_path, sample):
     text = (root / "pkcs11-conf" / sample).read_text().replace("/usr/lib/kms-pkcs11/kms_openssl.so", str(site.library))
     (tmp_path / "sample.cnf").write_text(text)

@@ -57,13 +57,18 @@ def test_our_provider(reader):
 
 
 def test_haproxy_in_front_of_nginx(reader):
-    # HAProxy's unit needs the system log, which the machine lacks.
-    reader.shell("touch /dev/log; systemctl stop nginx")
-    text = reader.do(examples(page_file("provider.md"), "Set up HAProxy"), "/root/nginx")
-    assert "The private key of this page is in the KMS. You are 127.0.0.1." in text
+    """With the samples. HAProxy's unit needs the system log, which the machine lacks."""
+    backend = "pid /run/nginx.pid; events {} http { include /usr/share/kms-pkcs11/haproxy/nginx.conf; }"
+    reader.machine.write("/etc/nginx/nginx.conf", backend)
+    reader.shell("""
+        touch /dev/log; systemctl restart nginx
+        kmsctl service add haproxy --site www.example.com --new-listener
+        cp /usr/share/kms-pkcs11/haproxy/haproxy.cfg /etc/haproxy; systemctl restart haproxy
+    """)
     for protocol in ("--http1.1", "--http2"):
-        assert PAGE in reader.shell(f"curl {protocol} --cacert ca.crt https://www.example.com/", "/root/nginx")
-    reader.shell("systemctl stop haproxy")
+        text = reader.shell(f"curl {protocol} --cacert ca.crt https://www.example.com/", "/root/nginx")
+        assert f"{PAGE} You are 127.0.0.1." in text
+    reader.shell("systemctl stop haproxy; kmsctl service remove haproxy --force")
 
 
 def test_published_configuration_word_for_word(reader):

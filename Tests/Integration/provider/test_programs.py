@@ -74,7 +74,7 @@ def test_s_server(site, way, authority, kind, mode):
         server.stop()
 
 
-@pytest.mark.parametrize("sample", ["openssl-cloudhsm.cnf", "haproxy/openssl.cnf"])
+@pytest.mark.parametrize("sample", ["openssl-cloudhsm.cnf"])
 def test_the_samples_with_a_further_provider(root, site, authority, sample):
     """OpenSSL sorts providers by name when it loads it, and ours must stay behind `default`."""
     text = (root / "pkcs11-conf" / sample).read_text().replace("/usr/lib/kms-pkcs11/kms_openssl.so", str(site.library))

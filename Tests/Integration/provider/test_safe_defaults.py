@@ -10,7 +10,7 @@ POLICY = "openssl_conf={0}\n[{0}]\nssl_conf=a\n[a]\nsystem_default=b\n[b]\nCiphe
 
 
 @pytest.mark.parametrize("section", ["openssl_init", "default_conf", "openssl_def"])
-@pytest.mark.parametrize("sample", ["openssl-cloudhsm.cnf", "haproxy/openssl.cnf", "openssl.cnf"])
+@pytest.mark.parametrize("sample", ["openssl-cloudhsm.cnf", "openssl.cnf"])
 def test_a_sample_keeps_the_systems_tls_policy(root, binaries, site, tmp_path, sample, section):
     system, cnf = tmp_path / "system.cnf", tmp_path / "sample.cnf"
     system.write_text(POLICY.format(section))

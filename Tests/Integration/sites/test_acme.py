@@ -113,22 +113,6 @@ def test_names(site):
     assert site.cert("list").count("b.test") == 2
 
 
-def test_the_units_file_supplies_the_options(site):
-    file = site.folder / "www.conf"
-    ca = site.renewer.env.pop("LEGO_CA_CERTIFICATES")
-    site.renewer.env["KMSCTL_OPTIONS_FILE"] = str(file)
-    first = f"KMSCTL_OPTIONS=--domain {HOST} --new-key --state {site.folder}/acme"
-    rest = f"\nLEGO_OPTIONS={' '.join(site.lego_options()[1:])}\nLEGO_CA_CERTIFICATES={ca}\n"
-    for line in (f"export {first}", f"\ufeff{first}", f"{first} # comment"):
-        file.write_text(line + rest)
-        assert f"{file}: line 1" in site.cert("renew", code=2)
-    file.write_text(f"{first} --allow-downgrade{rest}")
-    assert "every later run" in site.cert("renew", code=2)
-    file.write_text(first + rest)
-    assert "renewed" in site.cert("renew")
-    assert "is revoked" in site.cert("revoke", "--yes")
-
-
 @pytest.mark.parametrize("lifetime", [12 * 3600, 90 * 86_400])
 def test_renewal_information_replaces_a_revoked_certificate(site, lifetime):
     use_lego(site, "newest")

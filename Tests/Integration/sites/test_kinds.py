@@ -33,12 +33,16 @@ CA = make_ca()
 RENEWED_BY = {
     "adopted with renewal": "sync",
     "adopted": "manual",
-    "units": "kms-renew@",
     "container": "elsewhere",
     "fleet": "renewer",
     "cluster": "renewer",
 }
-TIMERS = {"adopted with renewal": "kms-nginx-sync.timer", "units": f"kms-renew@{KEY}.timer"}
+TIMERS = {"adopted with renewal": "kms-nginx-sync.timer"}
+SETTINGS = [
+    'api_endpoint = "https://kms.example.com:8443"',
+    'ca_certs_file = "/etc/kms-pkcs11/ca.pem"',
+    'api_key = "file:/etc/kms-pkcs11/api-key"',
+]
 WITHOUT_RENEWER = "mkdir -p -m 700 /var/lib/kms-renewer; mount -t tmpfs none /var/lib/kms-renewer"
 WITHOUT_NGINX = """unset KMS_NGINX_SITES; mount --bind /dev/null /usr/sbin/nginx
     for folder in /etc/nginx /etc/kms-pkcs11; do mount -t tmpfs none $folder; done
@@ -52,7 +56,6 @@ MACHINES = {
 ACCOUNTS = {
     "adopted with renewal": ("web", "on the web server web1"),
     "adopted": (None, "Ask its CA"),
-    "units": ("web", "on the machine that renews it"),
     "container": (None, "on the machine that renews it"),
     "fleet": ("renewer", "on the renewer, "),
     "cluster": ("renewer", "on the renewer, "),
@@ -175,22 +178,7 @@ class Server:
             kmsctl app create web1 --group web1=SIGN
             kmsctl app show-key web1 --output /etc/kms-pkcs11/api-key
             cp /var/lib/kmsd/data/ca.pem /etc/kms-pkcs11""")
-        self.machine.write("/etc/kms-pkcs11/kms-pkcs11.conf", code_block("manual-setup.md", "api_endpoint ="))
-
-    def set_up_units(self):
-        self.store_by_hand()
-        self.admin("""kmsctl app create renewal --group web1=SIGN,CREATE_SOBJECTS,ROTATE_SOBJECTS,REVOKE_SOBJECTS
-            kmsctl app show-key renewal --output /etc/kms-pkcs11/renewal-key""")
-        options = [
-            "KMSCTL_OPTIONS=--api-key-file /etc/kms-pkcs11/renewal-key",
-            "LEGO_OPTIONS=--email a@example.com --accept-tos --http --http.webroot /var/www/html",
-            f"LEGO_SERVER=https://127.0.0.1:{self.pebble.port}/dir",
-            "LEGO_CA_CERTIFICATES=/etc/pebble.pem\n",
-        ]
-        self.machine.write(f"/etc/kms-pkcs11/renew/{KEY}.conf", "\n".join(options))
-        self(f"systemctl start kms-deploy@{KEY}")
-        self.use(*[f"/etc/nginx/kms-{KEY}.pem"] * 2)
-        self(f"systemctl start kms-deploy@{KEY}; systemctl enable --now kms-{{renew,deploy}}@{KEY}.timer")
+        self.machine.write("/etc/kms-pkcs11/kms-pkcs11.conf", "\n".join(SETTINGS))
 
     def start_as_container(self):
         self.store_by_hand()
@@ -230,7 +218,7 @@ def server(request, binaries, tmp_path_factory):
         server.use("www.crt", "www.key")
         server("systemctl daemon-reload; systemctl start nginx")
         assert server.status()["state"] == "key-file"
-        setups = {"units": server.set_up_units, "container": server.start_as_container}
+        setups = {"container": server.start_as_container}
         setups.get(server.kind, server.join_fleet if server.is_fleet else server.adopt)()
         yield server
 
@@ -257,7 +245,7 @@ def test_sync(server):
 
 def test_doctor(server):
     output = server("kmsctl doctor")
-    has_key_file = server.kind not in ("units", "container")
+    has_key_file = server.kind != "container"
     is_untested = server.kind != "cluster"
     summary = "No step fails"
     assert ("kmsd test-backup" in output) == is_untested
@@ -267,7 +255,7 @@ def test_doctor(server):
         return
     timer = TIMERS[server.kind]
     assert f"responds, in the environment of {timer}" in output
-    code, state = (2, "unscheduled") if server.kind == "units" else (2, "timer-stopped")
+    code, state = 2, "timer-stopped"
     assert f"[{state}]" in server(f"systemctl stop {timer}; kmsctl doctor", code)
     server(server.status(code)["remedy"].split("`")[1])
     # Only the shell would find lego, or reach the CA.
@@ -279,7 +267,7 @@ def test_doctor(server):
 
 def test_the_next_restart(server):
     assert server("kmsctl status --quiet") == ""
-    if server.kind in ("units", "container"):
+    if server.kind == "container":
         return
     old = server.served()
     module = "/usr/lib/nginx/modules/ngx_kms_pause_module.so"
@@ -400,9 +388,7 @@ class TestEachMachine:
         exported = server.cell(machine, f"cert export {NAME}", place)
         request = server.cell(machine, f"cert request {NAME}", place)
         shown = server.cell(machine, f"key show {NAME}")
-        assert KEY in shown and ("ssl_certificate /" in shown) == (
-            machine == "web" or server.kind not in ("units", "container")
-        )
+        assert KEY in shown and ("ssl_certificate /" in shown) == (machine == "web" or server.kind != "container")
         if not place:
             assert [int(row["serial"], 16) for row in json.loads(listed) if row["current"]] == [served.serial_number]
             assert x509.load_pem_x509_certificate(exported.encode()) == served

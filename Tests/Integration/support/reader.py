@@ -105,7 +105,8 @@ class Reader(Operator):
         """What the packages add to `make install`: the NGINX module and kmsctl's units."""
         staged = self.site.parent / "staged"
         settings = ("PREFIX=/usr/local", "UNITS=/usr/local/lib/systemd/system", f"BUILT={self._built}")
-        run(ROOT / "pkcs11-conf/packaging/stage", "kmsctl", staged, *settings, env=clean_environment())
+        for part in ("kmsctl", "kms-openssl-cloudhsm"):
+            run(ROOT / "pkcs11-conf/packaging/stage", part, staged, *settings, env=clean_environment())
         self._copy(staged, "/")
         version = output_of(self.machine("nginx", "-v")).strip().rpartition("/")[2]
         module = "/usr/local/lib/ngx_kms_pause_module.so"

@@ -164,7 +164,7 @@ private let privateKey = TestIdentity.privateKey
         ),
         ("cache_ttl = 1\ncache_ttl = 2", "kms-pkcs11.conf:2: "),
         ("cache_ttl = 1\n[log\nlevel = 1", "kms-pkcs11.conf:2: "),
-        ("label = 'a\0b'", "is not UTF-8 text"),
+        ("label = 'a\0b'", "kms-pkcs11.conf: it is not UTF-8 text"),
     ])
     func refusedWithLineAndRemedy(text: String, expected: String) throws {
         let message = try ConfigurationFolder().failure(text)

@@ -98,14 +98,15 @@ struct AdoptionPlanTests {
         #expect(!plan.contains("4711pin"))
     }
 
-    @Test func theFileOfAnAgentStays() throws {
+    @Test func theFileOfAnAgentIsAdopted() throws {
         let admin = try SimulatedOperator()
         try admin.adopt()
         try admin.write(admin.read("kms/a-test.pem"), to: "agent.pem")
         try admin.remove("kms")
         try admin.writeBlock("a", certificate: "agent.pem", key: "agent.pem")
         admin.useSelfRenewal()
-        admin.expectRefusal("--acme-email has no effect") { try admin.adopt() }
+        try admin.adopt()
+        #expect(try admin.read("sites/a").contains("kms/a-test.pem") && admin.exists("agent.pem"))
     }
 
     @Test func blocksWithOneCertificateChangeTogether() throws {
@@ -160,6 +161,16 @@ struct AdoptionPlanTests {
         #expect(admin.web.loaded?.der == newest?.der && admin.web.needsKMS(for: "a.test"))
         try admin.undo()
         #expect(admin.files["sites/a"] == before["sites/a"])
+    }
+
+    @Test func theUpgradeTakesAnAgentsFileThatSyncKeptCurrent() throws {
+        let server = try FaultyServer(.joined)
+        try FileManager.default.moveItem(atPath: server.web.path("kms/www.pem"), toPath: server.web.path("kms-www.pem"))
+        try server.replace("kms/www.pem", with: "kms-www.pem")
+        #expect(try server.web.sync() == nil)
+        SiteUpgrade.run(try Observer(server.web.host()))
+        server.web.kms.stored = try server.web.issue()
+        #expect(try server.web.sync()?.completed == .deploy && server.web.loaded?.der == server.web.kms.stored?.der)
     }
 
     /// An earlier release left `ssl_certificate` at the original file.

@@ -36,10 +36,11 @@ struct FindingKindTests {
             SiteRulesTests.badFacts.map(\.fact.kind), RotationTests.badFacts.map(\.kind),
             AccessRulesTests.badFacts.map(\.kind),
         ]
-        // These need the command or NGINX: see test_alarm_delivery.py, test_doctor_nginx.py and test_reported_sites.py.
+        // These need the command or NGINX: see test_alarm_delivery.py, test_doctor_nginx.py, test_reported_sites.py
+        // and test_service.py.
         #expect(
             Set(FindingKind.allCases.filter { $0.row.level != .ok }).subtracting(tables.joined()) == [
-                .statusFailed, .nginxAdvice, .keyOnDisk,
+                .statusFailed, .nginxAdvice, .keyOnDisk, .serviceStopped, .servicePending,
             ])
     }
 }

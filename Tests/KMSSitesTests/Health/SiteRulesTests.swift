@@ -63,14 +63,13 @@ struct SiteRulesTests {
             row(.unscheduled, .renewal, .warning, on: renewing) { $0.checksSchedule = true },
             row(.unrenewed, .renewal) { $0.checksSchedule = true },
             row(.unrenewed, .renewal) { $0.web.kms.stored?.notes.site = SiteRecord(.renewer) },
-            row(.unrenewed, .renewal, on: .deployed) { $0.web.kms.stored?.notes.site = SiteRecord(.server) },
             row(.overdue, .renewal) { $0.web.clock.advance(seconds: 70 * 86_400 + 1) },
             row(.caUnreachable, .renewal, on: renewing) { server in
                 server.web.isCAUp = false
                 try server.sync()
                 server.web.clock.advance(seconds: 6 * 3_600 + 1)
             },
-            row(.unused, .renewal, on: .deployed) { try $0.removeBlocks() },
+            row(.unused, .renewal, on: renewing) { try $0.replace("kms/www.pem", with: "other.pem") },
             row(.vanished, .serving, on: renewing) { try $0.removeBlocks() },
             row(.vanished, .serving) { try $0.removeBlocks() },
             row(.removalPending, .restart, .warning) { server in
@@ -80,7 +79,7 @@ struct SiteRulesTests {
             row(.interrupted, .renewal, on: renewing) {
                 try $0.replace(#""isPending":false"#, with: #""isPending":true"#, in: "kms/sites.json")
             },
-            row(.chainUnusable, .renewal, on: .deployed) { $0.web.kms.stored = nil },
+            row(.unrecorded, .renewal) { $0.web.kms.stored = nil },
             row(.chainUnusable, .renewal, on: renewing) { try $0.write("damaged", to: "kms/www.crt") },
             row(.unrecorded, .renewal, on: renewing) { _ = try PrivateFile.remove($0.web.path("kms/sites.json")) },
             row(.originalReplaced, .renewal, on: renewing) {
@@ -110,7 +109,7 @@ struct SiteRulesTests {
 
     /// A site's state is the cause, although its effects are findings too.
     @Test func eachBadFactYieldsItsFinding() throws {
-        for kind in [SimulatedServer.Kind.joined, .deployed, .adoptedWithRenewal] {
+        for kind in [SimulatedServer.Kind.joined, .adoptedWithRenewal] {
             #expect(try FaultyServer(kind).status().findings.isEmpty)
         }
         for (kind, fact) in Self.badFacts {

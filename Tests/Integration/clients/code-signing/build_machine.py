@@ -1,5 +1,6 @@
 """A machine that has completed the setup of code-signing.md, with kmsd or with any other backend."""
 
+import tomllib
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -51,7 +52,9 @@ class BuildMachine:
         """Runs a script in the page's environment, without the administrator's session."""
         environment = self.environment | {"KMSCTL_SESSION": "/root/no-session"} | environment
         trace = self.reader.shell(commands("Set the environment") + script, PROJECT, **environment)
-        credential = self.reader.machine.read(CREDENTIAL).strip()
+        credential = tomllib.loads(self.reader.machine.read("/etc/kms-pkcs11/signing.conf")).get("api_key", "")
+        if credential.startswith("file:"):
+            credential = self.reader.machine.read(CREDENTIAL).strip()
         assert not credential or credential not in trace
         return trace
 

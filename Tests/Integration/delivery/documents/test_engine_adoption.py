@@ -40,7 +40,7 @@ def test_libp11_with_a_pin_in_the_uri(reader):
     reader.do(procedure("vendor-clients.md", "apt-get install libengine-pkcs11-openssl"), "/root/nginx")
     # An API key is too long for the PIN in libp11's URI.
     pin = "file:/root/hidden-pin"
-    reader.shell("cp /etc/kms-pkcs11/api-key /root/hidden-pin")
+    reader.shell("kmsctl app show-key web1 --output /root/hidden-pin")
     uri = f'"engine:pkcs11:pkcs11:object=www-example-com;type=private;pin-value={pin}"'
     reader.machine.write(SITE, reader.machine.read(SITE).replace("engine:pkcs11:label_www-example-com", uri), "600")
     assert pin not in adopt_and_undo(reader)

@@ -544,4 +544,4 @@ def test_every_command_has_run(center):
         block for page in (SITES, SELF, EMERGENCIES) for block in blocks(page_file(page)) if block.language == SHELL
     ]
     # sites/fleet/test_one_machine.py has the mail server.
-    assert {block.place for block in steps if block.section != "Other services"} - center.followed == set()
+    assert {block.place for block in steps} - center.followed == set()

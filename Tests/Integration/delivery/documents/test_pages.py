@@ -25,7 +25,7 @@ API = """server {
 }
 """
 
-AS_WEB_SERVER = "--api-key-file /etc/kms-pkcs11/api-key"
+AS_WEB_SERVER = "--api-key-file /etc/kms-pkcs11/kms-pkcs11.conf"
 
 PRIVATE_CA = procedure("agents.md", "-keyout ca.key")
 
@@ -74,7 +74,7 @@ def test_monitoring(reader):
     reader.shell("! runuser -u nobody -- touch /run/kms-pkcs11/other.prom")
     text = reader.shell("gpasswd --delete www-data kms-metrics; kmsctl doctor --key www-example-com")
     assert "workers run as www-data, who cannot write to /run/kms-pkcs11" in text
-    reader.machine.write(settings, original)
+    reader.machine.write(settings, original, "600")
     reader.shell("usermod -aG kms-metrics www-data; systemctl stop prometheus prometheus-node-exporter")
 
 
@@ -157,13 +157,13 @@ def test_troubleshooting(reader):
 def test_a_revoked_credential(reader):
     """The API key on the web server is the stolen one."""
     doctor = "kmsctl doctor --key www-example-com --api-key-file"
-    reader.shell(f"{doctor} /etc/kms-pkcs11/api-key")
+    reader.shell(f"{doctor} /etc/kms-pkcs11/kms-pkcs11.conf")
     for denied in ("audit", "key delete www-example-com --yes"):
         assert "403" in reader.shell(f"! kmsctl {denied} {AS_WEB_SERVER}")
     reader.do(procedure("manual-setup.md", "--disable-login"))
     assert "www-example-com" in reader.machine.read("/root/web1-audit.jsonl")
-    assert "401" in reader.shell(f"! {doctor} /etc/kms-pkcs11/api-key")
-    reader.shell(f"{doctor} web1.api-key; install -m 0600 web1.api-key /etc/kms-pkcs11/api-key")
+    assert "401" in reader.shell(f"! {doctor} /etc/kms-pkcs11/kms-pkcs11.conf")
+    reader.shell(f"{doctor} web1.conf; install -m 0600 web1.conf /etc/kms-pkcs11/kms-pkcs11.conf")
 
 
 def test_backup(reader):

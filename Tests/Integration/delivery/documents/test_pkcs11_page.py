@@ -99,6 +99,7 @@ def test_from_the_build_folder_to_the_permanent_setup(reader, pebble):
 
     # An upgrade of Debian can remove the NGINX module.
     assert SERVED in reader.shell(f"""
+        sed -i '1i {inline_code("pkcs11.md", "include /usr/lib")}' /etc/nginx/nginx.conf
         mv /etc/nginx/modules-enabled /root; systemctl restart nginx; {visit}
         mv /root/modules-enabled /etc/nginx; systemctl restart nginx
     """)
@@ -121,7 +122,8 @@ def test_from_the_build_folder_to_the_permanent_setup(reader, pebble):
     assert "All steps pass." in reader.shell("kmsctl doctor --full")
     add_renewal(reader, pebble)
     # nginx.md logs in with another name of the same KMS.
-    login = "kmsctl login --user admin@localhost --endpoint https://$(hostname):8443 --ca-file /etc/kms-pkcs11/ca.pem"
+    login = "kmsctl login --user admin@localhost --endpoint https://$(hostname):8443"
+    login += " --ca-file /var/lib/kmsd/data/ca.pem"
     reader.shell(f"echo 127.0.0.1 $(hostname) >>/etc/hosts; {login}")
     assert "renews 1 of 1" in reader.shell("kmsctl server add web1 --group web; kmsctl nginx adopt web1.kms --yes")
     reader.shell(inline_code("pkcs11.md", "kmsctl cert export") + "; kmsctl nginx adopt --undo --dry-run")
@@ -135,8 +137,8 @@ def test_from_fortanix(reader, pebble):
         mkdir -p /usr/lib/engines /opt/fortanix/pkcs11 /etc/fortanix
         ln -sf /usr/lib/kms-pkcs11/kms_openssl.so /usr/lib/engines/engine_pkcs11.so
         ln -sf /usr/lib/kms-pkcs11/kms_pkcs11.so /opt/fortanix/pkcs11/fortanix_pkcs11.so
-        mv /etc/kms-pkcs11/api-key /root
-        grep ca_certs_file /etc/kms-pkcs11/kms-pkcs11.conf >/etc/fortanix/pkcs11.conf
+        kmsctl app show-key web1 --output /root/api-key
+        echo 'ca_certs_file = "/etc/kms-pkcs11/ca.pem"' >/etc/fortanix/pkcs11.conf
         rm /etc/kms-pkcs11/kms-pkcs11.conf
         sed -i 's|/etc/nginx/www-kms.key|engine:pkcs11:label_www-example-com|' /etc/nginx/conf.d/www.conf
         sed -i '/^.Service/a Environment="FORTANIX_API_ENDPOINT=https://kms.example.com:8443"' {UNIT}

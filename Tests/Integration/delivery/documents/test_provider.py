@@ -33,7 +33,7 @@ def test_provider(reader):
     assert PAGE in reader.set_up_nginx()
     # HAProxy's unit needs the log, which no other test does.
     reader.shell("systemctl stop nginx; systemctl start systemd-journald-dev-log.socket")
-    text = reader.follow("provider", without=("Postfix and Dovecot", "Squid", "Set up HAProxy", "libp11's provider"))
+    text = reader.follow("provider", without=("Squid", "libp11's provider"))
     assert "the provider pkcs11 loads /usr/lib/kms-pkcs11/kms_pkcs11.so" in text
     reader.machine.write("/etc/haproxy/haproxy.cfg", HAPROXY)
     reader.shell(

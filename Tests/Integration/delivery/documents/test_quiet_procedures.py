@@ -205,7 +205,7 @@ def test_removing_an_adopted_site(center):
 
 def test_every_procedure_has_run(center):
     """The other sections change nothing that status sees."""
-    others = ("Check the sites", "Other services")
+    others = ("Check the sites",)
     steps = {one.place for one in blocks(page_file(PAGE)) if one.language == SHELL and one.section not in others}
     assert steps - center.followed == set()
 

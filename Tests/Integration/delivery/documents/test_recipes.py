@@ -5,10 +5,8 @@ import re
 import pytest
 
 from pages import ROOT, code_block, examples, inline_code, page_file
-from processes import wait_until
 from reader import reader_of_the_pages
 from samples import FORTANIX_OPENSSL_CNF
-from services.mail_server import install_mail_server
 
 pytestmark = pytest.mark.slow
 
@@ -31,28 +29,6 @@ def issue(name: str, file: str) -> str:
     return f"openssl x509 -req -in {name}.csr -CA ca.crt -CAkey ca.key -copy_extensions copy -out {file}"
 
 
-def test_postfix_and_dovecot(reader, tmp_path):
-    def check():
-        for port in ("25 -starttls smtp", "993"):
-            for version in ("-tls1_2", "-tls1_3"):
-                client = (
-                    f"openssl s_client -CAfile /root/ca.crt -verify_return_error {version} -connect 127.0.0.1:{port}"
-                )
-                wait_until(lambda c=client: reader.machine(*c.split(), input=b"", check=False).returncode == 0, client)
-
-    install_mail_server(reader, tmp_path)
-    create, settings, configure, replace = examples(page_file("provider.md"), "Postfix and Dovecot")
-    reader.do([create])
-    reader.shell(issue("mail", "/etc/kms-mail/mail.crt"))
-    reader.do([settings, configure])
-    check()
-    reader.shell(replace.text.replace(" --keep-old 1h", ""))
-    check()
-    reader.shell(f"systemctl restart kmsd dovecot; {LOGIN}; systemctl stop postfix postfix@-; postfix start")
-    check()
-    reader.shell("postfix stop; systemctl stop dovecot")
-
-
 def test_squids_unit(reader):
     reader.shell(f"""
         mkdir -p /etc/squid /etc/systemd/system/squid.service.d /var/spool/squid
@@ -60,7 +36,7 @@ def test_squids_unit(reader):
         kmsctl key reference squid --output /etc/squid/www-kms.key
         kmsctl cert request squid --domain www.example.com --output squid.csr
         {issue("squid", "/etc/squid/www.crt")}
-        chgrp proxy /etc/kms-pkcs11/api-key; chmod 0640 /etc/kms-pkcs11/api-key
+        chgrp proxy /etc/kms-pkcs11/kms-pkcs11.conf; chmod 0640 /etc/kms-pkcs11/kms-pkcs11.conf
     """)
     quiet = "dns_nameservers 127.0.0.1\naccess_log none\ncache_log /dev/null\nshutdown_lifetime 0 seconds\n"
     reader.machine.write("/etc/squid/squid.conf", code_block("provider.md", "https_port").replace("443", "444") + quiet)
@@ -68,7 +44,9 @@ def test_squids_unit(reader):
     reader.shell(code_block("provider.md", ">/etc/squid/openssl.cnf"))
     reader.shell("systemctl daemon-reload; systemctl start squid || ! journalctl -u squid")
     assert "Server: squid" in reader.shell("curl --head --cacert ca.crt https://www.example.com:444/")
-    reader.shell("systemctl stop squid; chgrp root /etc/kms-pkcs11/api-key; chmod 0600 /etc/kms-pkcs11/api-key")
+    reader.shell(
+        "systemctl stop squid; chgrp root /etc/kms-pkcs11/kms-pkcs11.conf; chmod 0600 /etc/kms-pkcs11/kms-pkcs11.conf"
+    )
 
 
 @pytest.mark.parametrize("can_decrypt", [True, False])
@@ -122,7 +100,7 @@ def test_a_pinned_serial_number_survives_a_new_address(reader):
 
 def test_a_removal(reader):
     leftovers = "/usr/share/kms-pkcs11/name-leftovers"
-    reader.shell(code_block("pkcs11.md", "1i include"))
+    reader.shell(f"sed -i '1i {inline_code('pkcs11.md', 'include /usr/lib')}' /etc/nginx/nginx.conf")
     assert "warning" not in reader.shell(f"{leftovers} provider")
     reader.machine.write(
         "/etc/nginx/engine-site", "ssl_certificate_key engine:pkcs11:pkcs11:object=a?pin-value=SECRET;"

@@ -16,7 +16,7 @@ from tutorial import try_the_module
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]
 # test_guides.py has the certbot site, the other CA and the losses that these sections need.
-OTHER_SETUPS = ("Undo the adoption", "Use a bought certificate", "Other services", "After a restore")
+OTHER_SETUPS = ("Undo the adoption", "Use a bought certificate", "After a restore")
 
 
 @pytest.fixture

@@ -395,13 +395,16 @@ def test_the_section_for_own_templates(packages, tmp_path):
         center.install_kmsd()
         center.kms.shell(code_block("nginx.md", "renewer setup").strip() + f" --acme-server {center.directory}")
         # The first server gets a new site, and the second is built for the existing one.
-        for loader, join in zip(loaders, ("adopt --yes web3.kms", "setup_api_key"), strict=True):
+        for loader, join in zip(loaders, ("adopt --yes web3.kms", "install -m 0600 web3.conf"), strict=True):
             web = center.add_server()
             web.machine.write("/etc/systemd/system/kms-nginx-sync.timer.d/test.conf", "[Timer]\nOnUnitInactiveSec=2s\n")
             web.shell("apt-get install nginx kms-nginx ca-certificates")
             center.balance(web)
-            center.kms.shell(f"kmsctl server add {web.name} --group web")
-            center.hand_over(web)
+            is_adopted = "adopt" in join
+            center.kms.shell(
+                f"kmsctl server add {web.name} --group web" + f" --settings {web.name}.conf" * (not is_adopted)
+            )
+            center.hand_over(web, "kms" if is_adopted else "conf")
             web.shell(code_block("nginx.md", join).replace("web3", web.name))
             center.kms.shell(code_block("nginx.md", f"site add {name}"))
             write_templates(web, loader)

@@ -8,7 +8,7 @@ from recorded_failure import renewal_result, renewer_environment, status_command
 from recorded_fleet import GROUP, SITE, STOLEN_GROUP, STOLEN_SITE, as_renewer, recorded_ca
 from recorded_host import restored_host
 
-from processes import output_of, run
+from processes import output_of, run, without_root
 from releases import NEWEST, OLDEST, each_release, releases_with
 
 SAMPLE = "fleet.json"
@@ -36,8 +36,9 @@ def web(release, sample, upgraded, nginx_module, pebble, tmp_path):
 
 @each_release(SAMPLE, quick=[OLDEST, NEWEST])
 def test_the_timers_change_nothing_and_the_revocation_is_known(web, pebble, sample, release):
-    before = web.snapshot()
     assert web("sync") == ""
+    # That sync has raised the format of sites.json.
+    before = web.snapshot()
     assert as_renewer(web, "renewer", "run") == ""
     # The only order is the test of the renewal, unless the release has stored a result that proves it.
     assert as_renewer(web, "renewer", "run") == ""
@@ -64,7 +65,8 @@ def test_a_renewal_passes_the_recorded_challenge_response(web, pebble):
 @each_release("failure.json", quick=[NEWEST])
 def test_a_stored_failure_is_reported_until_its_remedy_succeeds(web, release):
     def problems() -> list[dict]:
-        answers = json.loads(run(*status_command(web), "--json", env=web.env, check=False).stdout)["answers"]
+        command = [without_root(web.binaries.kmsctl, web.folder.parent), *status_command(web)[1:]]
+        answers = json.loads(run(*command, "--json", env=web.env, check=False).stdout)["answers"]
         return [one for answer in answers for one in answer["findings"] if one["detail"].startswith("in a test order")]
 
     result = json.loads((release / "failure.json").read_text())["result"]

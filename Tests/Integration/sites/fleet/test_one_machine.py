@@ -5,11 +5,12 @@ The tests build on each other.
 
 import json
 import re
+import shlex
 
 import pytest
 
 from isolated_host import IsolatedHost
-from pages import code_block
+from pages import code_block, examples, page_file
 from processes import wait_until
 from reader import reader_of_the_pages
 from services.mail_server import install_mail_server
@@ -176,22 +177,15 @@ def test_an_adopted_site_refuses_its_old_file_and_is_removed_by_one_command(read
     assert "old-example" not in reader.shell("ls /etc/nginx/kms; kmsctl nginx sync; kmsctl status")
 
 
-def test_a_mail_server_has_a_certificate_of_its_own(reader, tmp_path):
-    name = "mail.example.com"
-
-    def has_current_certificate():
-        live = f"/etc/letsencrypt/live/{name}/cert.pem"
-        serial = reader.machine("openssl", "x509", "-noout", "-serial", "-in", live).stdout.decode().strip()
-        return served(reader, name, 25, "-starttls smtp")[0] == served(reader, name, 993)[0] == serial and serial
-
+def test_a_mail_server_follows_a_site(reader, tmp_path):
     reader.shell(f"certbot delete -n --cert-name mail; rm {LIVE}/fullchain.pem")
     install_mail_server(reader, tmp_path)
-    reader.shell(code_block("nginx.md", "postconf"))
-    first, site = wait_until(has_current_certificate, "the reloads"), served(reader, WWW)
-    # certbot's dry run reuses no validation, so its challenge must pass beside the renewer's.
-    reader.shell(f"{certbot(name)} --dry-run --server https://127.0.0.1:{reader.pebble.port}/dir")
-    reader.shell(f"certbot renew --force-renewal --no-random-sleep-on-renew; kmsctl site rotate {WWW}; kmsctl status")
-    assert wait_until(has_current_certificate, "the hook's reloads") != first and served(reader, WWW) != site
+    add, confirm = (step.text for step in examples(page_file("services.md"), "Move a program"))
+    lines = re.findall(r"(?m)^    (\w+ =.*)", reader.shell(add.replace("mail.example.com", WWW)))
+    reader.shell(shlex.join(["postconf", "-e", *lines]) + "\n" + confirm)
+    first = served(reader, WWW, 25, "-starttls smtp")
+    reader.shell(f"kmsctl site rotate {WWW}; kmsctl status")
+    assert first != served(reader, WWW, 25, "-starttls smtp") == served(reader, WWW)
 
 
 def run_status_timer(reader):

@@ -8,7 +8,7 @@ from key_file_host import Host
 from recorded_failure import record_failure, renewer_environment
 from recorded_host import LIFETIME, make_host, sample_of, text_of_configuration
 
-from processes import output_of, run, wait_until
+from processes import output_of, run, wait_until, without_root
 from services.pebble import Pebble
 from tls_material import written
 
@@ -39,7 +39,8 @@ def recorded_ca(folder: Path):
 def as_renewer(web: Host, *arguments) -> str:
     """Runs kmsctl as the timer does, with only the renewer's folder. That lies within the web server's."""
     environment = renewer_environment(web)
-    return output_of(run(web.binaries.kmsctl, *arguments, f"--state={web.folder}/renewer", env=environment))
+    kmsctl = without_root(web.binaries.kmsctl, web.folder.parent)
+    return output_of(run(kmsctl, *arguments, f"--state={web.folder}/renewer", env=environment))
 
 
 @contextmanager

@@ -1,0 +1,133 @@
+# SPDX-License-Identifier: Apache-2.0
+"""HAProxy as a service beside an adopted NGINX. delivery/packages/test_services.py has the other programs."""
+
+import json
+import signal
+import tomllib
+from pathlib import Path
+
+import pytest
+from cryptography.hazmat.primitives.serialization import Encoding
+
+from certificates import HOST
+from processes import Service, clean_environment, free_port, is_listening, output_of, run, wait_until
+from tls_material import make_key, written
+
+CONFIGURATION = """global
+    ssl-mode-async
+defaults
+    mode http
+    timeout client 30s
+frontend www
+    bind 127.0.0.1:{port} ssl crt {file}
+    http-request return status 204
+"""
+
+
+class HAProxy:
+    def __init__(self, web):
+        self.web, self.port, self.pid = web, free_port(), web.folder / "haproxy.pid"
+        self.configuration, self.process = web.folder / "haproxy.cfg", None
+
+    def start(self, file, variables=()):
+        self.configuration.write_text(CONFIGURATION.format(port=self.port, file=file))
+        environment = self.web.env | dict(variable.split("=", 1) for variable in variables)
+        command = ["haproxy", "-W", "-db", "-p", self.pid, "-f", self.configuration]
+        self.process = Service(command, environment, self.web.folder / "haproxy.log")
+        self.process.start()
+        wait_until(lambda: is_listening(self.port), "HAProxy's start")
+
+    def stop(self):
+        if self.process:
+            self.process.stop(signal.SIGTERM)
+        self.process = None
+
+
+def kmsctl(web, *arguments, code: int = 0) -> str:
+    result = run(web.binaries.kmsctl, *arguments, "--nginx-conf", web.nginx.configuration, env=web.env, check=False)
+    assert result.returncode == code, output_of(result)
+    return result.stdout.decode() if "--json" in arguments else output_of(result)
+
+
+def state(web, code: int = 0) -> str:
+    (row,) = json.loads(kmsctl(web, "service", "list", "--json", code=code))
+    return row["state"]
+
+
+def import_certificate(web, key):
+    _, file = web.pair("next", HOST, key)
+    (site,) = web.sites()
+    web.kms.run_kmsctl("cert", "import", f"{site['key']}-cert", "--file", file, "--replace")
+
+
+@pytest.mark.parametrize("backend", ["fortanix"], indirect=True)
+def test_a_service_follows_its_site(web, request):
+    key = make_key()
+    key_file, certificate = web.pair(HOST, key=key)
+    web.add_site(HOST, (key_file, certificate))
+    web.start()
+    web.adopt(web.enroll())
+    haproxy = HAProxy(web)
+    request.addfinalizer(haproxy.stop)
+    haproxy.start(written(web.folder / "bundle.pem", certificate.read_bytes() + key_file.read_bytes()))
+    broken = web.folder / "broken"
+    reload = f"[ ! -e {broken} ] && kill -USR2 $(cat {haproxy.pid})"
+    add = ("service", "add", "haproxy", "--no-timer", f"--address={haproxy.port}", "--reload-command", reload)
+    before = web.snapshot()
+    assert "sees no site" in kmsctl(web, *add, "--site", "other.example.com", code=5) and web.snapshot() == before
+    steps = json.loads(kmsctl(web, *add, "--site", HOST, "--json"))
+    web("sync")
+    # Its key file has the same certificate.
+    assert state(web) == "service-pending" and not web.uses_kms(port=haproxy.port)
+    assert "haproxy has not moved" in web("delete-key-files", "--yes", "--allow-no-backup", code=1)
+
+    haproxy.stop()
+    haproxy.start(steps["certificate_file"], steps["variables"])
+    import_certificate(web, key)
+    assert "haproxy now serves" in web("sync") and state(web) == "ok" and web.uses_kms(port=haproxy.port)
+    first = web.served(port=haproxy.port)
+    assert first == web.served() and web("sync") == ""
+
+    import_certificate(web, key)
+    broken.touch()
+    assert "rolled back" in web("sync", code=3) and web.served() != first
+    assert first.public_bytes(Encoding.PEM) in Path(steps["certificate_file"]).read_bytes()
+    broken.unlink()
+    assert "certificate deployed" in web("sync") and web.served(port=haproxy.port) == web.served()
+
+    for damage in (lambda: Path(steps["key_file"]).unlink(), lambda: Path(steps["certificate_file"]).chmod(0o600)):
+        damage()
+        assert state(web, code=2) == "file-missing" and web("sync") == "" and state(web) == "ok"
+    record = Path(steps["certificate_file"]).with_suffix(".json")
+    record.rename(web.folder / "record")
+    assert "is not kept current" in web("sync", code=2)
+    (web.folder / "record").rename(record)
+    other = ("service", "add", "other", *add[3:], "--site", HOST)
+    assert "address of the service haproxy" in kmsctl(web, *other, code=2)
+
+    haproxy.stop()
+    assert "[service-stopped]" in web("sync", code=3)
+    assert "haproxy accepts no connection" in output_of(web.kms.run_kmsctl("status", check=False))
+    assert "haproxy follows" in web.adopt("--undo", code=1)
+    kmsctl(web, "service", "remove", "haproxy")
+    assert not (web.settings.parent / "services").exists() and web("sync") == ""
+
+
+def test_one_file_connects_a_program(kms, binaries, tmp_path):
+    file, name = written(tmp_path / "app.conf", b"# Only a comment.\n"), f"app-{tmp_path.name}"
+
+    def signs() -> bool:
+        environment = clean_environment(KMS_PKCS11_CONF=str(file))
+        tool = ("pkcs11-tool", "--module", binaries.module, "--login", "--pin", "configured", "--list-objects")
+        return b"Private Key" in run(*tool, env=environment, check=False).stdout
+
+    kms.run_kmsctl("app", "create", name, "--group", f"{kms.group}=SIGN", "--settings", file)
+    assert signs() and file.stat().st_mode & 0o777 == 0o600
+    old = file.read_text() + 'label = "Own"\n'
+    file.write_text(old)
+    refusal = kms.run_kmsctl("app", "create", name + "2", "--group", kms.group, "--settings", file, check=False)
+    assert "nothing was changed" in output_of(refusal) and file.read_text() == old
+    assert name + "2" not in output_of(kms.run_kmsctl("app", "list"))
+    kms.run_kmsctl("app", "reset-key", name, "--settings", file)
+    new = tomllib.loads(file.read_text())
+    assert signs() and new["label"] == "Own" and new["api_key"] != tomllib.loads(old)["api_key"]
