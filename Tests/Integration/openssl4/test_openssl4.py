@@ -24,7 +24,7 @@ def kms(tmp_path_factory):
             (libraries / library.name).symlink_to(library)
         patch.setenv("LD_LIBRARY_PATH", str(libraries))
         with running_kms(PRODUCTS, tmp_path_factory.mktemp("kms") / "kms") as server:
-            server.populate(Authority(tmp_path_factory.mktemp("ca")))
+            server.populate(Authority(tmp_path_factory.mktemp("ca") / "ca"))
             yield server
 
 
@@ -36,7 +36,7 @@ def test_it_is_linked_with_that_series(product):
 
 @pytest.mark.parametrize("key", [P256_KEY, RSA_KEY])
 def test_the_module_signs_for_the_provider(kms, key, tmp_path):
-    (tmp_path / "kms.so").symlink_to(BUILD / "libkms_openssl.so")
+    run("make", "-C", ROOT, "provider", f"OPENSSL_PREFIX={OPENSSL}", f"PROVIDER={tmp_path}/kms.so")
     settings = write_configuration(tmp_path / "conf", kms.ca_file, api_endpoint=kms.url, api_key=kms.api_key)
     env = clean_environment(
         KMS_PKCS11_CONF=str(settings), KMS_PKCS11_MODULE=str(PRODUCTS.module), OPENSSL_MODULES=str(tmp_path)

@@ -38,7 +38,7 @@ package enum KeyReference {
             ASN1_STRING_free(string)
             throw CryptoError("out of memory")
         }
-        ASN1_TYPE_set(part, type, string)
+        ASN1_TYPE_set(part, type, UnsafeMutableRawPointer(string))
         guard OPENSSL_sk_push(parts, part) > 0 else {
             ASN1_TYPE_free(part)
             throw CryptoError("out of memory")

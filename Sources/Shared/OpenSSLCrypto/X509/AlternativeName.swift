@@ -23,7 +23,8 @@ package enum AlternativeName: Sendable, Hashable {
     }
 
     private static func bytes(_ value: UnsafeMutableRawPointer?) -> UnsafeBufferPointer<UInt8> {
-        ASN1String.bytes(value?.assumingMemoryBound(to: ASN1_STRING.self))
+        // The pointer is opaque only in OpenSSL 4.
+        ASN1String.bytes(unsafeBitCast(value, to: ASN1StringPointer?.self))
     }
 
     private static func text(_ value: UnsafeMutableRawPointer?) -> String? {
@@ -44,7 +45,7 @@ package enum AlternativeName: Sendable, Hashable {
             ASN1_STRING_free(value)
             throw CryptoError("out of memory")
         }
-        GENERAL_NAME_set0_value(name, type, value)
+        GENERAL_NAME_set0_value(name, type, UnsafeMutableRawPointer(value))
         return name
     }
 }

@@ -30,7 +30,7 @@ package enum CertificateExtension: Sendable {
             for usage in usages {
                 guard ASN1_BIT_STRING_set_bit(bits, usage.rawValue, 1) == 1 else { throw CryptoError("out of memory") }
             }
-            try CertificateExtension.add(NID_key_usage, bits, isCritical: true, to: certificate)
+            try CertificateExtension.add(NID_key_usage, .init(bits), isCritical: true, to: certificate)
         case .extendedKeyUsage(let purposes):
             try CertificateExtension.addList(
                 NID_ext_key_usage, purposes, to: certificate,
@@ -49,7 +49,7 @@ package enum CertificateExtension: Sendable {
             }
             let identifier = try ASN1String.make(V_ASN1_OCTET_STRING, hash.prefix(Int(count)))
             defer { ASN1_STRING_free(identifier) }
-            try CertificateExtension.add(NID_subject_key_identifier, identifier, to: certificate)
+            try CertificateExtension.add(NID_subject_key_identifier, .init(identifier), to: certificate)
         case .authorityKeyIdentifier(let bytes):
             guard let identifier = AUTHORITY_KEYID_new() else { throw CryptoError("out of memory") }
             defer { AUTHORITY_KEYID_free(identifier) }

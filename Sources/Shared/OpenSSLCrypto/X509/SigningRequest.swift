@@ -108,9 +108,14 @@ package enum SigningRequest {
             X509_ALGOR_set0(algorithm, object, parameter.type, parameter.value) == 1,
             X509_REQ_set1_signature_algo(request, algorithm) == 1
         else { throw CryptoError("OpenSSL cannot create the CSR") }
-        let bits = try ASN1String.make(V_ASN1_BIT_STRING, signature)
-        // Without this flag, OpenSSL drops trailing zero bits.
-        bits.pointee.flags |= Int(ASN1_STRING_FLAG_BITS_LEFT)
+        // OpenSSL drops trailing zero bits, unless it has decoded the string with its count of unused ones.
+        var der = try DEROctetString.encode([0] + signature)
+        der[0] = UInt8(V_ASN1_BIT_STRING)
+        let bits = der.withUnsafeBufferPointer { buffer in
+            var next = buffer.baseAddress
+            return d2i_ASN1_BIT_STRING(nil, &next, buffer.count)
+        }
+        guard let bits else { throw CryptoError("OpenSSL cannot create the CSR") }
         X509_REQ_set0_signature(request, bits)
     }
 }
