@@ -2,6 +2,7 @@
 
 import json
 from pathlib import Path
+from typing import Any
 
 import nginx
 from processes import clean_environment, free_port, run
@@ -45,7 +46,7 @@ def haproxy(directory: Path, file: Path, port: int, environment: dict[str, str] 
     return nginx.Server(["haproxy", "-db", "-f", configuration], directory, port, None, environment)
 
 
-def add_service(directory: Path, token: Token, key: str, site: Site, port: int) -> dict:
+def add_service(directory: Path, token: Token, key: str, site: Site, port: int) -> Any:
     """The empty NGINX only keeps the command away from this machine's own."""
     settings = directory / "kms-pkcs11.conf"
     settings.touch(0o600)

@@ -71,7 +71,7 @@ class Reader(Operator):
         machine("rm", "-rf", "/var/lib/apt/lists")
         machine.write("/etc/hosts", HOSTS)
         machine.write("/etc/systemd/system/kmsd.service.d/listen.conf", LISTEN)
-        machine.write("/root/askpass", "#!/bin/sh\necho file:/etc/kms-pkcs11/api-key\n", "755")
+        machine.write("/root/askpass", "#!/bin/sh\necho configured\n", "755")
 
     def _install(self, binaries: Binaries, target: Path):
         run("make", "install", f"DESTDIR={target}", f"BUILT={binaries.kmsd.parent}", cwd=ROOT, env=clean_environment())

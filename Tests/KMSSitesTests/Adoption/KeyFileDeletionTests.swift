@@ -40,7 +40,7 @@ struct KeyFileDeletionTests {
     }
 
     static let obstacles: [Case] = [
-        Case("/etc/mail.conf appears to use it. See `kmsctl help service add`. If the file is not used") {
+        Case("mail.conf appears to use it. See `kmsctl help service add`. If the file is not used, add --allow-used") {
             try $0.write("key = " + $0.path("a.key"), to: "/etc/mail.conf")
         },
         Case("It has changed since the adoption. If nothing needs its content, add --allow-changed") {

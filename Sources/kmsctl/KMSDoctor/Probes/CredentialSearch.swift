@@ -121,7 +121,8 @@ struct CredentialSearch {
             let isSecret = names.contains(name) || (format == .lego && Self.isSecretOfProvider(name))
             // Other settings use file: for files that are no credentials.
             if isSecret || name == "pin-source" || !value.hasPrefix("file:") { follow(name, value) }
-            if isSecret, !CredentialSource.isReference(value), !value.hasPrefix("$") { found = "the value of \(name)" }
+            let isIndirect = CredentialSource.isReference(value) || value == CredentialSource.configuredPIN
+            if isSecret, !isIndirect, !value.hasPrefix("$") { found = "the value of \(name)" }
         }
         // An API key is recognizable anywhere: in a comment, a command line, or a variable with any name.
         return found ?? (line.words.contains { Self.isAPIKey($0.text) } ? "an API key" : nil)

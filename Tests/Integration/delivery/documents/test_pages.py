@@ -94,6 +94,7 @@ def assert_upgrade_works(reader):
 
 
 def test_configuration(reader):
+    reader.shell("kmsctl app show-key web1 --output /etc/kms-pkcs11/api-key")
     assert "https://kms.example.com:8443" in reader.follow("configuration")
     reader.follow("failover")
     for block in examples(page_file("configuration.md")) + examples(page_file("failover.md")):

@@ -112,7 +112,7 @@ def test_a_removal(reader):
         "mkdir -p /usr/lib/engines; ln -sf /usr/lib/kms-pkcs11/kms_openssl.so /usr/lib/engines/engine_pkcs11.so"
     )
     reader.machine.write("/etc/ssl/openssl.cnf", FORTANIX_OPENSSL_CNF)
-    for name in ("pkcs11-conf/packaging/install.mk", "pkcs11-conf/packaging/name-leftovers"):
+    for name in ("Makefile", "pkcs11-conf/packaging/install.mk", "pkcs11-conf/packaging/name-leftovers"):
         reader.machine.write(f"/root/clone/{name}", (ROOT / name).read_text(), "755")
     warning = reader.shell("make -C clone uninstall")
     assert re.search(r"/etc/ssl/openssl.cnf:\d+: /usr/lib/engines/", warning) and "API_KEY" not in warning

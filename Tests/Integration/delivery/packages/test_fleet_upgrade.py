@@ -13,7 +13,6 @@ from pathlib import Path
 
 import pytest
 
-from advice import quoted_advice
 from certificates import HOST
 from clients.tls_client import Traffic, both_versions, connect
 from pages import ROOT, code_block
@@ -111,6 +110,9 @@ def announce_failure(center):
     center.kms.machine.write("/usr/local/bin/alarm", '#!/bin/sh\necho "$1" >/root/verdict\n', "755")
     center.kms.machine.write("/etc/kms-pkcs11/status.conf", "KMSCTL_ALARM=/usr/local/bin/alarm\n")
     center.kms.shell("systemctl stop kms-status.timer; systemctl disable kmsd")
+    # A failure that hurts no client is announced only once it has lasted.
+    assert verdict(center) == "ok"
+    center.kms.shell("""sed -Ei 's/"since":[0-9]+/"since":1/g' /{run,var/lib}/kms-status/alarm.json""")
     assert verdict(center) == "failure"
 
 
@@ -198,22 +200,13 @@ def renew_both_sites(center):
 
 
 def finish_rotation(center):
-    """Status names the stolen key, and its remedy ends the failure. Pebble lets only certbot revoke its certificate."""
-    status = center.kms.shell("! kmsctl status")
-    assert "a stolen key can still sign" in status and not center.is_revoked(center.stolen)
-    rotate = quoted_advice(status, "kmsctl site rotate ") + " --yes"
-    refusal = center.kms.shell(f"{LOGIN}; ! {rotate}")
-    center.kms.shell(quoted_advice(refusal, "kmsctl cert export "))
-    first = center.servers["web1"]
-    first.machine.write("/root/old.crt", center.kms.machine.read("/root/old.crt"))
-    first.shell(quoted_advice(refusal, "certbot revoke ") + f" -n --server {center.directory}")
-    center.kms.shell(rotate)
+    """The command that gave up finishes with the new release."""
+    center.kms.shell(f"{LOGIN}; kmsctl site rotate {WWW} --compromised --yes --wait 30s")
     assert center.is_revoked(center.stolen) and "stolen" not in center.kms.shell("! kmsctl status")
 
 
 def test_sites_renew_after_each_machines_upgrade(center, release):
     version = output_of(run(ROOT / ".ci/version")).strip()
-    center.kms.shell(code_block("upgrade.md", "before-upgrade"))
     for machine in center.order:
         assert LAST_RELEASE in machine.shell("dpkg-query --show kmsctl")
         add_release(machine, release)
@@ -222,7 +215,7 @@ def test_sites_renew_after_each_machines_upgrade(center, release):
         assert LAST_RELEASE not in machine.shell("dpkg-query --show '*kms*'")
         if machine is not center.kms:
             machine.shell(code_block("upgrade.md", "service nginx upgrade"))
-            machine.shell(code_block("upgrade.md", "sync --dry-run"))
+            machine.shell("kmsctl nginx sync; systemctl is-active kms-deploy@shop.timer")
         assert verdict(center) == "still-failing"
         if machine is center.kms:
             finish_rotation(center)
@@ -236,6 +229,8 @@ def test_sites_renew_after_each_machines_upgrade(center, release):
 def test_the_further_steps_leave_no_warning(center):
     center.kms.shell("systemctl enable kmsd; systemctl start kms-status.timer kmsd-backup")
     center.kms.prove_backup()
+    for web in center.servers.values():
+        web.shell("kmsctl nginx delete-key-files --yes")
     center.run_timers()
     assert "3 current" in center.kms.shell(f"kmsctl site list {WWW}") and verdict(center) == "recovered"
     for machine in center.order:
