@@ -46,8 +46,8 @@ class AdoptedServer(ExitStack):
         command = [self.kmsctl_program, "nginx", verb, "--nginx-conf", self.configuration, *options]
         return output_of(run(*command, env=self.environment, timeout=1800))
 
-    def status(self) -> str:
-        command = [self.kmsctl_program, "status", "--nginx-conf", self.configuration]
+    def status(self, *options: str) -> str:
+        command = [self.kmsctl_program, "status", "--nginx-conf", self.configuration, *options]
         return output_of(run(*command, env=self.environment, timeout=1800))
 
     def _configure(self, count: int, port: int, nginx_modules: Path) -> None:

@@ -12,6 +12,7 @@ from operator import attrgetter
 from pathlib import Path
 
 import cold_start
+import job_trips
 import large_fleet
 import listing
 import many_sites
@@ -23,6 +24,7 @@ from sites import P256
 from table import Target, at_most
 from testbed import Subject, Testbed
 from tls_servers import BlockingKMS, KeyInKMS, OtherServer, RemoteSoftHSM
+from trip_jobs import CALLS
 
 SIGNATURES = int(os.environ.get("BENCH_SIGNATURES", 200_000))
 
@@ -119,7 +121,33 @@ def round_trip_figures(kms: str, restartable: str) -> list[Figure]:
     ]
 
 
+def job_figures() -> list[Figure]:
+    softhsm, many = "SoftHSM by p11-kit", f"kmsd with {job_trips.MANY_KEYS:,} keys"
+    setups = {
+        "kmsd": job_trips.kmsd,
+        many: job_trips.full_kmsd,
+        "OpenBao": job_trips.openbao,
+        softhsm: job_trips.softhsm,
+    }
+    rows = []
+    for program in job_trips.PROGRAMS:
+        for name, setup in setups.items():
+            if (program, name) == ("our provider", softhsm):
+                continue
+            # libp11 lists all keys.
+            has_target = name == "kmsd" or (name == many and program != "libp11")
+            measure = partial(job_trips.of_program, program, setup)
+            rows.append(Figure(f"Job trips, {program} signs: {name}", measure, at_most(5) if has_target else None))
+    for job, (_, goal) in CALLS.items():
+        rows.append(Figure(f"Job trips, {job}: kmsd", partial(job_trips.of_calls, job, job_trips.kmsd), at_most(goal)))
+        # SoftHSM behind p11-kit 0.24 refuses GCM in parts, so only the simple jobs are compared.
+        if job in ("four key generations", "a key pair created and deleted", "32 bytes with CBC and back"):
+            rows.append(Figure(f"Job trips, {job}: {softhsm}", partial(job_trips.of_calls, job, job_trips.softhsm)))
+    return rows
+
+
 FIGURES = [
+    *job_figures(),
     *round_trip_figures("kmsd", restartable="kmsd"),
     *round_trip_figures("OpenBao", restartable="stored_openbao"),
     Figure("Worker memory a minute after a burst ÷ before", round_trips.memory_after_burst, at_most(2), is_quiet=True),

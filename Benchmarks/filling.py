@@ -1,10 +1,14 @@
 """Fills a KMS through its API: keys as programs make them, and audit records of work with them."""
 
 import time
+from base64 import b64encode
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
+from cryptography.hazmat.primitives.serialization import Encoding
+
 from servers import HTTPS, Failure, Kmsd
+from tls_material import key_der, make_ca, make_key
 
 THREADS = 4
 # Requests in one, the most that kmsd takes.
@@ -29,7 +33,14 @@ def make_keys(kms: Kmsd, count: int, request: Callable[[int], dict[str, object]]
         for begin in range(there + thread * BATCH, count, THREADS * BATCH):
             bodies = [request(number) for number in range(begin, min(begin + BATCH, count))]
             items = [
-                {"SingleItem": {"method": "POST", "operation": "/crypto/v1/keys", "body": body}} for body in bodies
+                {
+                    "SingleItem": {
+                        "method": "PUT" if "value" in body else "POST",
+                        "operation": "/crypto/v1/keys",
+                        "body": body,
+                    }
+                }
+                for body in bodies
             ]
             batch = {"Batch": {"batch_execution_type": "Unordered", "items": items}}
             answers = connection.json("POST", "/batch/v1", batch)["Batch"]["items"]
@@ -39,6 +50,22 @@ def make_keys(kms: Kmsd, count: int, request: Callable[[int], dict[str, object]]
 
     with ThreadPoolExecutor(THREADS) as pool:
         list(pool.map(make, range(THREADS)))
+
+
+def make_certified_keys(kms: Kmsd, count: int) -> None:
+    """Adds objects with default IDs until there are so many. Of ten, one is an imported key, and one its certificate."""
+    ca, keys = make_ca(), {number: make_key() for number in range(count // 10)}
+
+    def request(number: int) -> dict[str, object]:
+        name, private_key = f"object {number:06}", keys[number // 10]
+        if number % 10 == 0:
+            return {"name": name, "obj_type": "EC", "value": b64encode(key_der(private_key)).decode()}
+        if number % 10 == 1:
+            der = ca.issue(f"s{number}.example.com", private_key).public_bytes(Encoding.DER)
+            return {"name": name, "obj_type": "CERTIFICATE", "value": b64encode(der).decode()}
+        return {"name": name, "obj_type": "EC", "elliptic_curve": "NistP256"}
+
+    make_keys(kms, count, request)
 
 
 def make_exportable_keys(kms: Kmsd, count: int) -> None:

@@ -14,12 +14,14 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from adopted_server import AdoptedServer
-from filling import make_apps, make_exportable_keys, make_keys
+from filling import make_apps, make_certified_keys, make_exportable_keys, make_keys
 from growing.measure import Measure, Stage, elapsed
 from servers import Failure, Kmsd, run
 from table import Result, machine, margin, markdown, number
 
 KEYS = [1_000, 10_000, 100_000]
+# A tenth of them have a certificate.
+LISTED_KEYS = [1_000, 10_000]
 EXPORTABLE_KEYS = [250, 1_000]
 SITES = [100, 1_000]
 # The last list has 9.6 MB.
@@ -80,6 +82,8 @@ def measures(only: str | None) -> list[Measure]:
 def fill(stage: Stage, of: str, size: int) -> None:
     if of == "keys":
         make_keys(stage.kms, size)
+    elif of == "listed keys":
+        make_certified_keys(stage.kms, size)
     elif of == "exportable keys":
         make_exportable_keys(stage.kms, size)
     elif of == "sites":
@@ -169,6 +173,7 @@ def print_growth(options: argparse.Namespace) -> None:
     with tempfile.TemporaryDirectory(prefix="kmsd-growth-") as directory:
         for of, all_sizes, most in [
             ("keys", KEYS, options.keys),
+            ("listed keys", LISTED_KEYS, min(options.keys, LISTED_KEYS[-1])),
             ("exportable keys", EXPORTABLE_KEYS, min(options.keys, EXPORTABLE_KEYS[-1])),
             ("sites", SITES, min(options.keys, SITES[-1])),
             ("entries", TABLE_ENTRIES, min(5 * options.keys, TABLE_ENTRIES[-1])),

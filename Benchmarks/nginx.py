@@ -26,7 +26,7 @@ events {{ worker_connections 4096; }}
 http {{
     access_log off;
     server {{
-        listen 127.0.0.1:{port} ssl reuseport;
+        listen 127.0.0.1:{port} ssl reuseport backlog=4096;
         {quic}
         ssl_certificate {certificate};
         ssl_certificate_key {key};

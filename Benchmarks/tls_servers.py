@@ -3,6 +3,7 @@
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 import nginx
@@ -107,7 +108,8 @@ class RemoteSoftHSM(BlockingKMS):
 
     def serve(self, bed: Testbed, directory: Path) -> nginx.Server:
         site = with_private_key(self.kind, "site", directory)
-        token = behind_p11_kit(softhsm_token(site.key, directory), self.latency, bed, directory)
+        relay = partial(bed.build.relay, milliseconds=self.latency, directory=directory, running=bed)
+        token = behind_p11_kit(softhsm_token(site.key, directory), relay if self.latency else None, bed, directory)
         return with_libp11(directory, self.workers, token, KEY, site)
 
 
@@ -119,6 +121,16 @@ class KeyInKMS(TLSServer):
     # As in docs/pkcs11.md, instead of the key reference.
     engine_uri: bool = False
     batches: bool = True
+
+    @property
+    def seconds(self) -> float:
+        """The worker idles for a round trip at the start or the end of each turn."""
+        return 1.5 if self.latency else super().seconds
+
+    @property
+    def clients(self) -> int:
+        """Enough to keep the worker of a fast machine busy while most of them wait for the KMS."""
+        return 1_000 if self.latency else super().clients
 
     def serve(self, bed: Testbed, directory: Path) -> nginx.Server:
         kms = bed.openbao if self.openbao else bed.kmsd

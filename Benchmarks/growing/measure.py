@@ -16,6 +16,7 @@ from adopted_server import AdoptedServer
 from filling import Log
 from resource_usage import cpu_seconds
 from servers import HTTPS, PASSWORD, Failure, Kmsd
+from services.distant_kms import DistantKMS
 from table import number
 
 # The benchmarks' own module `backends` hides that folder's name.
@@ -59,11 +60,12 @@ class Stage:
         return result.stdout
 
     def adopt_sites(self, count: int, name: str = "") -> None:
-        """Replaces `web` with a web server of that size."""
+        """Replaces `web` with a web server of that size, which reaches the KMS through `relay`."""
         self.servers.close()
         name = name or f"web{count}"
         file = self.directory / f"{name}.kms"
-        self.kmsctl("server", "add", name, "--output", file)
+        self.relay = self.servers.enter_context(DistantKMS(self.kms.port))
+        self.kmsctl("server", "add", name, "--output", file, "--server-endpoint", self.relay.url)
         self.web = self.servers.enter_context(AdoptedServer(self.kmsctl_program, self.module, self.directory / name))
         self.web.adopt(count, file, self.nginx_modules)
 
@@ -124,7 +126,7 @@ LINEAR = Exponent(1.3)
 class Measure:
     what: str
     of: str
-    """What grows: `keys`, `exportable keys`, `records`, `sites`, `entries`, `reported sites` or `objects`."""
+    """What grows: `keys`, `listed keys`, `exportable keys`, `records`, `sites`, `entries`, `reported sites` or `objects`."""
     work: Callable[[Stage], float]
     unit: str = " s"
     target: Exponent | Ratio | None = None
@@ -132,14 +134,15 @@ class Measure:
 
     def cells(self, sizes: list[int], values: list[float]) -> list[str]:
         exponent = None
+        digits = 2 if self.target and self.target.limit != round(self.target.limit, 1) else 1
         if len(values) > 1 and min(values[-2:]) > 0:
             # The verdict is for the printed figure. Adding zero turns -0.0 into 0.0.
-            exponent = round(math.log(values[-1] / values[-2]) / math.log(sizes[-1] / sizes[-2]), 1) + 0.0
+            exponent = round(math.log(values[-1] / values[-2]) / math.log(sizes[-1] / sizes[-2]), digits) + 0.0
         target = verdict = ""
         if self.target:
             limit, is_ratio = self.target.limit, isinstance(self.target, Ratio)
             target = f"≤ {limit:g}×" if is_ratio else f"exponent ≤ {limit:g}"
             judged = values[-1] if is_ratio else exponent
             verdict = "" if judged is None else "met" if judged <= limit else "MISSED"
-        shown = "" if exponent is None else f"{exponent:.1f}"
+        shown = "" if exponent is None else f"{exponent:.{digits}f}"
         return [*(number(value) + self.unit for value in values), shown, target, verdict]

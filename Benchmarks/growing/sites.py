@@ -17,6 +17,14 @@ def status_duration(stage: Stage) -> float:
     return statistics.median(elapsed(stage.web.status) for _ in range(3))
 
 
+def distant_handshakes(stage: Stage) -> float:
+    """A larger server than 100 sites gets only a sample."""
+    stage.relay.latency = 0.02
+    unknown = stage.web.status("--json").count("no handshake was made")
+    stage.relay.latency = 0
+    return unknown
+
+
 def sync_requests(stage: Stage) -> float:
     """They include the routine checks of 16 sites, and the signatures of their handshakes."""
 
@@ -34,4 +42,5 @@ MEASURES = [
     Measure("`nginx sync`, unchanged", "sites", duration("sync")),
     Measure("`nginx status`", "sites", duration("status"), target=LINEAR),
     Measure("`kmsctl status`", "sites", status_duration, target=LINEAR),
+    Measure("`kmsctl status` at 20 ms: sites without a handshake", "sites", distant_handshakes, unit=""),
 ]

@@ -78,7 +78,8 @@ struct CipherTests {
                 #expect(opened.updates == ownOpened.updates && opened.final == ownOpened.final)
                 #expect(opened.updates.reduce([], +) + opened.final == data)
             }
-            #expect(!rig.backend.calls.contains(.encrypt) && !rig.backend.calls.contains(.decrypt))
+            // Only an encryption with GCM needs the KMS's multi-part requests.
+            #expect(rig.backend.calls.contains(.stream) == (mechanism.type == CKM_AES_GCM))
         }
     }
 
@@ -102,12 +103,15 @@ struct CipherTests {
             let expected = try session.encrypt(mechanism, local, data)
             #expect(rig.backend.calls.isEmpty)
             #expect(try session.encrypt(mechanism, remote, data) == expected)
-            #expect(rig.backend.state.withLock { $0.pieces } == [pieceLength, pieceLength, 160])
+            if mechanism.type == CKM_AES_GCM {
+                #expect(rig.backend.state.withLock { $0.pieces } == [pieceLength, pieceLength, 160])
+            } else {
+                #expect(rig.backend.calls == [.encrypt, .encrypt, .encrypt])
+            }
             rig.backend.forgetCalls()
             let parts = try inParts(mechanism, remote, data, part: 100_000)
             #expect(parts.updates.reduce([], +) + parts.final == expected)
             #expect(rig.backend.state.withLock { $0.pieces }.allSatisfy { $0 <= pieceLength })
-            #expect(rig.backend.calls.first == .stream && rig.backend.calls.last == .streamFinish)
             let plain = try inParts(mechanism, remote, expected, part: 99_991, decrypting: true)
             #expect(plain.updates.reduce([], +) + plain.final == data)
             let own = try inParts(mechanism, local, expected, part: 99_991, decrypting: true)
@@ -136,14 +140,15 @@ struct CipherTests {
         let data = Self.data(pieceLength * 2 + 160)
         for mechanism in Self.mechanisms {
             let expected = try session.encrypt(mechanism, local, data)
+            let call: FakeBackend.Call = mechanism.type == CKM_AES_GCM ? .streamFinish : .encrypt
             for start in [0, 8] {
                 var memory = data + [UInt8](repeating: 0, count: 64)
-                rig.backend.fail(.streamFinish, .unavailable)
+                rig.backend.fail(call, .unavailable)
                 expect(CKR_DEVICE_ERROR) {
                     _ = try run(mechanism, decrypting: false, &memory, 0..<data.count, to: start)
                 }
                 #expect(memory.starts(with: data))
-                rig.backend.fail(.streamFinish, nil)
+                rig.backend.fail(call, nil)
                 #expect(try run(mechanism, decrypting: false, &memory, 0..<data.count, to: start) == expected[...])
             }
         }
@@ -151,10 +156,10 @@ struct CipherTests {
 
     @Test("A decryption that fails in the middle leaves no plaintext behind")
     func halfAPlaintext() throws {
-        let sealed = try session.encrypt(.cbcPad(), local, Self.data(pieceLength * 2))
-        var memory = sealed + [UInt8](repeating: 0xEE, count: sealed.count)
-        rig.backend.fail(.streamFinish, .unavailable)
-        expect(CKR_DEVICE_ERROR) {
+        // Without its last block, the padding is wrong.
+        let sealed = try session.encrypt(.cbcPad(), local, [UInt8](repeating: 77, count: pieceLength * 2)).dropLast(16)
+        var memory = Array(sealed) + [UInt8](repeating: 0xEE, count: sealed.count)
+        expect(CKR_ENCRYPTED_DATA_INVALID) {
             _ = try run(.cbcPad(), decrypting: true, &memory, 0..<sealed.count, to: sealed.count)
         }
         #expect(memory.starts(with: sealed) && memory[sealed.count...].allSatisfy { [0, 0xEE].contains($0) })
@@ -226,13 +231,42 @@ struct CipherTests {
         expect(CKR_BUFFER_TOO_SMALL) { _ = try collect(room: 15) { try session.encryptFinal(into: $0) } }
         sealed += try collect(room: 16) { try session.encryptFinal(into: $0) }
         #expect(try session.decrypt(.cbcPad(), local, sealed) == Self.data(20))
-        #expect(rig.backend.calls.filter { $0 == .streamFinish }.count == 1)
+        #expect(rig.backend.calls == [.encrypt])
     }
 
-    @Test("A KMS that goes away in the middle ends the operation", arguments: [FakeBackend.Call.stream, .streamUpdate])
+    @Test(arguments: [[0], [17], [1, 2], [3] + [UInt8](repeating: 16, count: 15)] as [[UInt8]])
+    func wrongPaddingIsRefusedInParts(end: [UInt8]) throws {
+        let block = [UInt8](repeating: 9, count: 32 - end.count) + end
+        let sealed = try session.encrypt(TestMechanism(CKM_AES_CBC, [UInt8](1...16)), local, block)
+        expect(CKR_ENCRYPTED_DATA_INVALID) { _ = try inParts(.cbcPad(), remote, sealed, part: 7, decrypting: true) }
+    }
+
+    @Test func aCounterCarriesIntoItsHigherBytes() throws {
+        let (mechanism, data) = (
+            TestMechanism.counter(bits: 128, [7] + Array(repeating: 0xFF, count: 15)), Self.data(99)
+        )
+        #expect(
+            try inParts(mechanism, remote, data, part: 5).updates.reduce([], +)
+                == session.encrypt(mechanism, local, data))
+    }
+
+    @Test func gcmWithholdsAtMostOneGibibyte() throws {
+        let count = 1 << 30 + 17
+        let untouched = UnsafeMutablePointer<UInt8>.allocate(capacity: count)
+        defer { untouched.deallocate() }
+        try TestMechanism.gcm().with { try session.decryptInit($0, key: remote) }
+        expect(CKR_ENCRYPTED_DATA_LEN_RANGE) {
+            _ = try collect { try session.decryptUpdate(Input(untouched, CK_ULONG(count)), into: $0) }
+        }
+        #expect(rig.backend.calls.isEmpty)
+    }
+
+    @Test(
+        "A KMS that goes away in the middle ends the operation",
+        arguments: [FakeBackend.Call.stream, .streamUpdate, .encrypt])
     func failure(call: FakeBackend.Call) throws {
         rig.backend.fail(call, .unavailable)
-        try TestMechanism.cbcPad().with { try session.encryptInit($0, key: remote) }
+        try (call == .encrypt ? TestMechanism.cbcPad() : .gcm()).with { try session.encryptInit($0, key: remote) }
         expect(CKR_DEVICE_ERROR) {
             _ = try withInput(Self.data(pieceLength + 16)) { input in
                 try collect(room: 1 << 20) { try session.encryptUpdate(input, into: $0) }

@@ -134,7 +134,7 @@ package protocol Backend: AnyObject, Sendable {
         _ ciphertext: Ciphertext, with cipher: Cipher, key: KeyID, deadline: Deadline
     ) throws(BackendError) -> Secret
 
-    /// An encryption or decryption in parts, for the modes that the KMS knows it for.
+    /// An encryption or decryption in parts, with GCM.
     func stream(
         _ direction: CipherDirection, with cipher: Cipher, key: KeyID, deadline: Deadline
     ) throws(BackendError) -> any CipherStream
@@ -170,7 +170,7 @@ package protocol Backend: AnyObject, Sendable {
 package struct KeyQuery: Hashable, Sendable {
     /// CKA_LABEL: the name of the key, or the label that is stored beside it.
     package var label: String?
-    /// CKA_ID, where the KMS stores one; what follows from a public key, it does not know.
+    /// CKA_ID, where the KMS stores one. Only kmsd also knows the IDs that follow from public keys.
     package var storedID: [UInt8]?
     package var wantsCertificates: Bool = true
     /// Whether the search is for a name that the setting `keys` lacks, and asks the KMS anyway.

@@ -63,6 +63,8 @@ package struct Capabilities: OptionSet, Sendable {
     package static var versionIDs: Capabilities { Capabilities(bit: 43) }
     /// A key that takes a deleted key's name also gets its ID.
     package static var reusedKeyIDs: Capabilities { Capabilities(bit: 44) }
+    /// No rotation links a key to an earlier one.
+    package static var noVersions: Capabilities { Capabilities(bit: 45) }
 
     // Keys by keys
     package static var wrap: Capabilities { Capabilities(bit: 48) }

@@ -40,6 +40,8 @@ package struct KeyDescription: Sendable, Hashable {
     /// What PKCS#11 knows of an object and the KMS has no field for, by the names of `StoredAttribute`: "id", "label",
     /// "subject" … Fortanix keeps them in `custom_metadata`, each with "pkcs11-" before its name.
     package var attributes: [String: [UInt8]]
+    /// All of Fortanix's `custom_metadata`, because a change replaces the entries of others too.
+    package var metadata: [String: String]?
     /// Activation and deactivation, when set, in seconds since the epoch.
     package var startSeconds: Int64?
     package var endSeconds: Int64?

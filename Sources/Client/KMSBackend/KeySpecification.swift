@@ -83,6 +83,8 @@ package struct KeyChanges: Sendable {
     package var operations: KeyOperations?
     /// All of them, not only those that change.
     package var attributes: [String: [UInt8]]?
+    /// `KeyDescription.metadata`, if the key was read a moment ago. It saves a request.
+    package var metadata: [String: String]?
 
-    package init() {}
+    package init(to current: KeyDescription? = nil) { metadata = current?.metadata }
 }

@@ -20,6 +20,8 @@ package struct HTTPRequest: Sendable {
     package var body: [UInt8]?
     /// Whether the request may be sent again when its fate is unknown (reads, signatures, authentication).
     package var isRepeatable: Bool
+    /// If false, the transport may return 204 as soon as the request has left. The request must have no body.
+    package var needsResponse: Bool = true
     /// Whether the body of a 2xx answer must be JSON, or else comes from something that is not the KMS.
     package var expectsJSON = true
     /// Whether the answer's Date and the address that it came from are of interest.

@@ -114,6 +114,9 @@ def tell(nginx: Nginx, kms: KMS, contexts, seconds: float) -> tuple[Story, Traff
     warm_up(nginx, contexts)
     with Traffic(nginx.port, contexts, threads=4, pause=0.15) as traffic:
         story.look(nginx, kms, traffic, story.warm)
+        # The master answers libp11 from its cache for two seconds. Its first own request adds libcurl's pair of wake-up
+        # sockets to the pair that it has inherited as a daemon, so that must happen at the first reload.
+        time.sleep(2)
         begin = time.monotonic()
         for number, event in enumerate(EVENTS, start=1):
             time.sleep(max(0, begin + number * step - time.monotonic()))

@@ -45,7 +45,7 @@ package final class AWSKMS: Backend {
         [
             .signRSAPKCS1, .signRSAPSS, .signECDSA, .signEdDSA, .mldsa, .hmac, .decryptRSAOAEP, .generateRSA,
             .generateEC,
-            .generateEdwards, .generateSecret, .importKeys, .agreeEC,
+            .generateEdwards, .generateSecret, .importKeys, .agreeEC, .noVersions,
         ]
     }
 

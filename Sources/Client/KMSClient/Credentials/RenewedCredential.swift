@@ -51,6 +51,15 @@ package final class RenewedCredential: Sendable {
         held.withLock { $0 = Held(credential: credential, reference: reference, user: geteuid()) }
     }
 
+    /// Follows another file or variable from now on, if this is the credential that is held.
+    package func rebind(_ credential: Secret, to reference: Secret?) -> Bool {
+        held.withLock { held in
+            guard let old = held, old.credential.equals(credential) else { return false }
+            held = Held(credential: old.credential, reference: reference, user: geteuid())
+            return true
+        }
+    }
+
     package func forget() {
         held.withLock { $0 = nil }
         unverified.withLock { $0 = nil }

@@ -29,6 +29,7 @@ extension KeyDescription {
         // Key material, should a KMS list it, is not kept.
         if sobject.objType == .certificate || sobject.objType == .opaque { value = certificate.map { Array($0) } }
         attributes = FortanixMetadata.decode(sobject.customMetadata)
+        metadata = sobject.customMetadata ?? [:]
         chainNotes = sobject.customMetadata?[ChainMetadata.notes]
         startSeconds = sobject.activationDate?.seconds
         endSeconds = sobject.deactivationDate?.seconds

@@ -48,6 +48,7 @@ struct FortanixDialect: Dialect {
     func end(_ token: SessionToken, on session: KMSSession, deadline: Deadline) throws(BackendError) {
         var request = HTTPRequest(.post, "/sys/v1/session/terminate")
         request.authorization = token.authorization
+        request.needsResponse = false
         _ = try session.send(request, deadline: deadline)
     }
 

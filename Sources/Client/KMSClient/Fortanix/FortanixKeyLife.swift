@@ -67,7 +67,8 @@ extension FortanixDSM {
         // An app that gave this up could never take it back.
         request.keyOps = changes.operations?.manageable
         if let attributes = changes.attributes {
-            let present = try sobject(key, doing: doing, deadline: deadline).customMetadata
+            var present = changes.metadata
+            if present == nil { present = try sobject(key, doing: doing, deadline: deadline).customMetadata }
             request.customMetadata = try FortanixMetadata.merge(attributes, into: present, doing: doing)
         }
         let call = KMSCall(method: .patch, path: path, doing: doing, isRepeatable: false)

@@ -12,8 +12,8 @@ extension FortanixDSM: KeyNameListing {
 
     /// Leaves out keys whose label is not their name: only names are unique.
     package func listNames(page: PageToken?, size: Int?, deadline: Deadline) throws(BackendError) -> KeyNamePage {
-        let entries = try entries("", page: page, size: size, deadline: deadline)
-        var names = KeyNamePage(next: entries.last?.kid.map { PageToken($0) })
+        let (entries, next) = try entries("", page: page, size: size, deadline: deadline)
+        var names = KeyNamePage(next: next)
         for case .readable(let sobject) in entries where sobject.objType.isAsymmetric {
             let key = KeyDescription(sobject, id: KeyID(sobject.kid ?? ""), certificate: nil)
             if !key.isPublicOnly, key.isUsable, key.label == Array(key.name.utf8) {

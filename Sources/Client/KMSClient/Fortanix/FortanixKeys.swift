@@ -66,29 +66,34 @@ extension FortanixDSM {
 
     /// In the order of `kid`, so that a page can begin after the last key of the one before.
     func entries(_ filter: String, page: PageToken?, size: Int? = nil, deadline: Deadline) throws(BackendError)
-        -> [FortanixKeyList.Entry]
+        -> (entries: [FortanixKeyList.Entry], next: PageToken?)
     {
-        var path =
-            "/crypto/v1/keys?limit=\(size ?? FortanixDSM.pageSize)&sort=kid:asc&show_pub_key=true&show_kcv=true"
-            + filter
+        let size = size ?? FortanixDSM.pageSize
+        var path = "/crypto/v1/keys?limit=\(size)&sort=kid:asc&show_pub_key=true&show_kcv=true" + filter
+        if filter.isEmpty, page == nil { path += "&with_metadata=true" }
         if let page { path += "&start=" + PercentCoding.encode(page.text.utf8) }
         var request = HTTPRequest(.get, path)
         let isSearch = !filter.isEmpty && page == nil
         let response = try session.perform(&request, doing: "list keys", deadline: deadline) {
             isSearch && FortanixKeyList.isEmpty($0)
         }
-        let entries = try WireJSON.decode(FortanixKeyList.self, response, doing: "list keys").entries
+        let list = try WireJSON.decode(FortanixKeyList.self, response, doing: "list keys")
+        let entries = list.entries
         // The last ID is the next cursor. If it does not advance, the listing never ends.
         let bounds = [entries.first?.kid, entries.last?.kid].compactMap { $0?.lowercased() }
         if let page, bounds.contains(where: { $0 <= page.text.lowercased() }) {
             Log.warning("the KMS ignores the pagination parameters; only the first page of its keys is used")
-            return []
+            return ([], nil)
         }
-        return entries
+        // A KMS may allow less per page than was asked for. So a listing ends with an empty page, unless the first has as
+        // many as the KMS has counted, or a search has found few.
+        let hasAll = entries.count < size && entries.count == list.totalCount
+        let isEnd = hasAll || (!filter.isEmpty && entries.count < FortanixDSM.smallestPage)
+        return (entries, isEnd ? nil : entries.last?.kid.map { PageToken($0) })
     }
 
     private func listPage(_ filter: String, page: PageToken?, deadline: Deadline) throws(BackendError) -> KeyPage {
-        let entries = try entries(filter, page: page, deadline: deadline)
+        let (entries, next) = try entries(filter, page: page, deadline: deadline)
         var keys: [KeyDescription] = []
         keys.reserveCapacity(entries.count)
         let held = InheritedName.held(among: entries.lazy.compactMap(\.sobject))
@@ -110,10 +115,7 @@ extension FortanixDSM {
                 keys += FortanixIssuers.descriptions(of: key, metadata: sobject.customMetadata)
             }
         }
-        // A listing ends with an empty page: a KMS may allow less per page than asked for. So few that the KMS has looked
-        // for are all there are.
-        let isEnd = !filter.isEmpty && entries.count < FortanixDSM.smallestPage
-        return KeyPage(keys: keys, next: isEnd ? nil : entries.last?.kid.map { PageToken($0) })
+        return KeyPage(keys: keys, next: next)
     }
 
     /// The API's own default, and its maximum.
@@ -189,9 +191,11 @@ struct FortanixKeyList: Decodable {
         }
     }
 
-    private enum CodingKeys: String, CodingKey { case items }
+    private enum CodingKeys: String, CodingKey { case items, metadata }
 
     let entries: [Entry]
+    /// Of all objects that the caller sees.
+    private(set) var totalCount: Int?
 
     /// Decodes only a short response, because one with a key is longer.
     static func isEmpty(_ response: HTTPResponse) -> Bool {
@@ -201,6 +205,7 @@ struct FortanixKeyList: Decodable {
     init(from decoder: any Decoder) throws {
         if let container = try? decoder.container(keyedBy: CodingKeys.self) {
             entries = try container.decode([Entry].self, forKey: .items)
+            totalCount = (try? container.decode(SobjectPage.Metadata.self, forKey: .metadata))?.totalCount
         } else {
             entries = try decoder.singleValueContainer().decode([Entry].self)
         }

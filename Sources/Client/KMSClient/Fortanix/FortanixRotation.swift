@@ -14,7 +14,7 @@ extension FortanixDSM {
         try InheritedName.removed(from: sobject) { (name) throws(BackendError) in
             if held.contains(name) { return true }
             let filter = "&\(name.filter.name)=" + PercentCoding.encode(name.filter.value.utf8)
-            let holders = try entries(filter, page: nil, deadline: deadline).compactMap(\.sobject)
+            let holders = try entries(filter, page: nil, deadline: deadline).entries.compactMap(\.sobject)
             return InheritedName.held(among: holders).contains(name)
         }
     }

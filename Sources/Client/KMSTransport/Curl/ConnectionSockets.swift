@@ -12,6 +12,11 @@ final class ConnectionSockets {
     /// The errno of a socket(2) that failed, else 0.
     @exclusivity(unchecked) var openError: Int32 = 0
 
+    /// libcurl silently repeats a request on a new connection if a kept one ends without a response. This prevents it.
+    @exclusivity(unchecked) var refusesNew: Bool = false
+    /// When the latest socket was opened, on the clock of `Deadline.now`.
+    @exclusivity(unchecked) private var openedAt: UInt64 = 0
+
     init(_ registry: SocketRegistry) { self.registry = registry }
 
     /// Whether there is a connection that neither side has ended.
@@ -19,13 +24,23 @@ final class ConnectionSockets {
         descriptors.contains { ConnectionSockets.state(of: $0).map { Int($0.tcpi_state) } == Int(TCP_ESTABLISHED) }
     }
 
+    /// Whether libcurl would keep the connection. It drops one that has something to read, and since 8.17 one that is a
+    /// day old.
+    func isReusable(now: UInt64) -> Bool {
+        guard descriptors.count == 1, now &- openedAt < 3_600_000_000_000 else { return false }
+        var socket = pollfd(fd: descriptors[0], events: Int16(POLLIN), revents: 0)
+        return poll(&socket, 1, 0) == 0
+    }
+
     fileprivate func open(_ address: curl_sockaddr) -> Int32 {
+        guard !refusesNew else { return -1 }
         let descriptor = registry.open(family: address.family, type: address.socktype, protocol: address.protocol)
         guard descriptor >= 0 else {
             openError = errno
             return descriptor
         }
         descriptors.append(descriptor)
+        openedAt = Deadline.now
         // The multi handle of the tasks can close a socket after its handle has been freed.
         _ = Unmanaged.passRetained(self)
         return descriptor

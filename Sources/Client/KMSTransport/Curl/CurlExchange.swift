@@ -22,17 +22,34 @@ struct CurlExchange {
     ///   - isFresh: use no connection of an earlier request.
     ///   - began: when, on the clock of `Deadline.now`.
     func run(_ request: HTTPRequest, isFresh: Bool, since began: UInt64) throws(Failure) -> HTTPResponse {
+        if handle.hasUnreadResponse { discardResponse(since: began) }
+        // Such a request is sent once: over a connection that has just answered, or else over a new one.
+        let isSentOnce = !request.isRepeatable || !request.needsResponse
+        let mustReuse = isSentOnce && !isFresh && handle.hasJustAnswered(now: Deadline.now)
+        let leavesEarly = mustReuse && !request.needsResponse && !Gate.isTask
+        handle.sockets.refusesNew = mustReuse
         do throws(TransportError) {
-            try prepare(request, isFresh: isFresh, now: began)
+            try prepare(request, isFresh: isFresh || (!request.isRepeatable && !mustReuse), now: began)
+            // The transfer ends with the next request, however late that comes.
+            if leavesEarly { try handle.set(CURLOPT_TIMEOUT_MS, 0, &handle.timeout) }
         } catch {
             throw Failure(error: error, isStaleConnection: false)
         }
-        let code = withBody(of: request) { transfer(since: began) }
+        let code = withBody(of: request) { transfer(since: began, leavesEarly: leavesEarly) }
         handle.headers.forget()
+        if handle.hasUnreadResponse { return HTTPResponse(status: 204, contentType: "", body: []) }
         let connects = number(CURLINFO_NUM_CONNECTS)
         if connects > 0 { settings.options.counters.count(.connects, UInt64(connects)) }
         guard code == CURLE_OK else { throw failure(code) }
+        handle.answeredAt = Deadline.now
         return answer(to: request, since: began)
+    }
+
+    /// If it does not come soon, libcurl closes the connection, and the next request opens another.
+    private func discardResponse(since began: UInt64) {
+        _ = wait(until: limits.deadline.limited(toMilliseconds: 1_000), since: began) { false }
+        handle.driver.end()
+        handle.hasUnreadResponse = false
     }
 
     private func prepare(_ request: HTTPRequest, isFresh: Bool, now: UInt64) throws(TransportError) {
@@ -47,9 +64,7 @@ struct CurlExchange {
             try option.set(CURLOPT_HTTPHEADER, pointer: headers)
             handle.headerList = headers
         }
-        // libcurl sends any request again when a kept connection turns out to be closed. One with consequences goes over
-        // a connection of its own, where that cannot happen.
-        try handle.set(CURLOPT_FRESH_CONNECT, isFresh || !request.isRepeatable ? 1 : 0, &handle.isFresh)
+        try handle.set(CURLOPT_FRESH_CONNECT, isFresh ? 1 : 0, &handle.isFresh)
         let connecting = limits.deadline.limited(toMilliseconds: limits.connectMilliseconds, since: now)
         var now = now
         if !settings.lookups.isEmpty, handle.isFresh == 1 || !handle.sockets.isConnected {
@@ -105,17 +120,28 @@ struct CurlExchange {
         }
     }
 
-    private func transfer(since began: UInt64) -> CURLcode {
-        let driver = handle.driver
+    private func transfer(since began: UInt64, leavesEarly: Bool) -> CURLcode {
         handle.sockets.openError = 0
-        guard driver.begin() else { return CURLE_OUT_OF_MEMORY }
-        defer { driver.end() }
+        guard handle.driver.begin() else { return CURLE_OUT_OF_MEMORY }
+        let code = wait(until: limits.deadline, since: began) { leavesEarly && number(CURLINFO_REQUEST_SIZE) > 0 }
+        guard let code else {
+            handle.hasUnreadResponse = true
+            return CURLE_OK
+        }
+        handle.driver.end()
+        return code
+    }
+
+    /// The result of the transfer; nil if `isEnough` says so before.
+    private func wait(until deadline: Deadline, since began: UInt64, isEnough: () -> Bool) -> CURLcode? {
+        let driver = handle.driver
         while true {
             if let result = driver.advance() {
                 endUnusedConnections()
                 return result
             }
-            let remaining = limits.deadline.remaining
+            if isEnough() { return nil }
+            let remaining = deadline.remaining
             guard remaining > 0 else { return CURLE_OPERATION_TIMEDOUT }
             let events = driver.wait(milliseconds: min(remaining, ConnectionSockets.lookMilliseconds))
             if events == 0, handle.sockets.isSilent(since: began) {
@@ -168,7 +194,11 @@ struct CurlExchange {
     }
 
     private func failure(_ code: CURLcode) -> Failure {
-        let wasNeverSent = number(CURLINFO_REQUEST_SIZE) == 0
+        if handle.sockets.refusesNew, code == CURLE_COULDNT_CONNECT {
+            let error = TransportError(.interrupted, "\(settings.address): the connection ended without a response")
+            return Failure(error: error, isStaleConnection: true)
+        }
+        let wasNeverSent = number(CURLINFO_REQUEST_SIZE) == 0 && !handle.sockets.refusesNew
         if wasNeverSent, let error = TransportError(openFiles: handle.sockets.openError, endpoint: settings.address) {
             return Failure(error: error, isStaleConnection: false)
         }

@@ -26,6 +26,10 @@ final class CurlHandle: @unchecked Sendable {
     @exclusivity(unchecked) var timeout = -1
     @exclusivity(unchecked) var connectTimeout = -1
     @exclusivity(unchecked) var bodySize = -1
+    /// When the last response arrived, on the clock of `Deadline.now`.
+    @exclusivity(unchecked) var answeredAt: UInt64 = 0
+    /// The driver still has the transfer of a request that needed no response.
+    @exclusivity(unchecked) var hasUnreadResponse: Bool = false
     /// CURLOPT_RESOLVE.
     @exclusivity(unchecked) private var addresses: StringList?
     private let generation: UInt64
@@ -70,6 +74,9 @@ final class CurlHandle: @unchecked Sendable {
         driver.destroy()
         errorText.deallocate()
     }
+
+    /// Whether the connection has answered within the last second, so that no server or firewall takes it for idle.
+    func hasJustAnswered(now: UInt64) -> Bool { now &- answeredAt < 1_000_000_000 && sockets.isReusable(now: now) }
 
     /// Sets an option unless it has this value already.
     func set(_ option: CURLoption, _ value: Int, _ current: inout Int) throws(TransportError) {

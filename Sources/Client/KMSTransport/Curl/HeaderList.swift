@@ -93,8 +93,11 @@ final class HeaderList {
 
     /// The request is over, and its authorization may go.
     func forget() {
-        first.pointee.data = nil
-        for node in others { node.pointee.data = nil }
+        // Not nil: libcurl may still look at the list, if the response is unread.
+        let empty = UnsafeMutableRawPointer(mutating: ("" as StaticString).utf8Start).assumingMemoryBound(
+            to: CChar.self)
+        first.pointee.data = empty
+        for node in others { node.pointee.data = empty }
     }
 
     private static func node() -> Node {

@@ -73,16 +73,16 @@ extension LocalKeys {
     package func stream(
         _ direction: CipherDirection, with cipher: Cipher, key: KeyID, deadline: Deadline
     ) throws(BackendError) -> any CipherStream {
-        guard case .symmetric(let type, let mode, let iv, let associatedData, let tagLength) = cipher else {
-            throw BackendError(.unsupported, "RSA does not support multi-part operations")
+        guard case .symmetric(let type, .gcm, let iv, let associatedData, let tagLength) = cipher else {
+            throw BackendError(.unsupported, "only GCM needs a multi-part operation")
         }
         let key = try secret(key)
         return try crypto { () throws(CryptoError) in
             LocalCipherStream(
                 try SymmetricCipher(
-                    direction == .encrypt ? .encrypt : .decrypt, type, mode, key: key, iv: iv,
-                    associatedData: associatedData, tagLength: mode == .gcm ? tagLength : 16, in: context),
-                hasTag: mode == .gcm, isEncrypting: direction == .encrypt)
+                    direction == .encrypt ? .encrypt : .decrypt, type, .gcm, key: key, iv: iv,
+                    associatedData: associatedData, tagLength: tagLength, in: context),
+                isEncrypting: direction == .encrypt)
         }
     }
 
@@ -156,12 +156,10 @@ extension LocalKeys {
 private final class LocalCipherStream: CipherStream, @unchecked Sendable {
     // @unchecked: one thread at a time, as the protocol says.
     private let cipher: SymmetricCipher
-    private let hasTag: Bool
     private let isEncrypting: Bool
 
-    init(_ cipher: SymmetricCipher, hasTag: Bool, isEncrypting: Bool) {
+    init(_ cipher: SymmetricCipher, isEncrypting: Bool) {
         self.cipher = cipher
-        self.hasTag = hasTag
         self.isEncrypting = isEncrypting
     }
 
@@ -173,7 +171,6 @@ private final class LocalCipherStream: CipherStream, @unchecked Sendable {
 
     func finish(tag: [UInt8], deadline: Deadline) throws(BackendError) -> Ciphertext {
         try converting { () throws(CryptoError) in
-            guard hasTag else { return Ciphertext(try cipher.finish()) }
             guard isEncrypting else { return Ciphertext(try cipher.finish(tag: tag)) }
             let rest = try cipher.finish()
             return Ciphertext(rest, tag: try cipher.tag())

@@ -3,14 +3,16 @@ internal import KMSBackend
 internal import KMSModel
 internal import KMSSupport
 
-/// Encryption or decryption with a secret key. In one part it is one request; in parts each goes on as it comes, with
-/// the KMS's multi-part requests: hosts with buffers of fixed size expect from each part what OpenSSL would give
-/// (pkcs11-tool 0.23), so parts cannot be collected.
+/// Encryption or decryption with a secret key. In one part it is one request; in parts each goes on as it comes: hosts
+/// with buffers of fixed size expect from each part what OpenSSL would give (pkcs11-tool 0.23). Only a decryption with
+/// GCM has no output before its end, so its parts are collected into large requests.
 final class BlockCiphering: Ciphering, @unchecked Sendable {
     // @unchecked: one thread at a time, see Operations.swift.
 
     /// What one request carries, in bytes. Fortanix's limit for a request is some 350 KB.
     private static var pieceLength: Int { 256 << 10 }
+    /// The longest plaintext that waits in memory for its tag.
+    private static var longestWithheld: Int { 1 << 30 }
 
     private let direction: CipherDirection
     private let use: BlockCipherUse
@@ -43,7 +45,10 @@ final class BlockCiphering: Ciphering, @unchecked Sendable {
 
     private var mode: CipherMode { lengths.mode }
     /// Modes without parts travel in one request, and no KMS takes a longer one than this.
-    private var longestInput: Int { mode.isMultiPart || mode == .ecb ? use.longestInput : 1 << 20 }
+    private var longestInput: Int {
+        guard !isOpening else { return BlockCiphering.longestWithheld + lengths.tag }
+        return mode.isMultiPart || mode == .ecb ? use.longestInput : 1 << 20
+    }
     /// Nothing of a plaintext is shown before its tag is verified.
     private var isOpening: Bool { mode == .gcm && direction == .decrypt }
 
@@ -65,11 +70,16 @@ final class BlockCiphering: Ciphering, @unchecked Sendable {
         return max(0, all - received + ready.count)
     }
 
-    func bound(adding count: Int) -> Int { max(required(adding: count), ready.count + held.count + count) }
+    func bound(adding count: Int) -> Int {
+        max(required(adding: count), ready.count + held.count + sent % unit + count)
+    }
+
+    /// The stream gives nothing for less input than this.
+    private var unit: Int { mode == .ctr || mode == .gcm ? 1 : lengths.block }
 
     func required(adding count: Int) -> Int {
         guard !isOpening, mode != .kw, mode != .kwp else { return 0 }
-        var given = sent + sendable(adding: count)
+        var given = (sent + count) / unit * unit
         // The last block may be all padding, so it waits for the end. Hosts count on that (pkcs11-tool 0.23).
         if mode == .cbc, direction == .decrypt { given = max(received, given - lengths.block) }
         return ready.count + given - received
@@ -80,10 +90,9 @@ final class BlockCiphering: Ciphering, @unchecked Sendable {
         let total = held.count + count
         switch mode {
         case .kw, .kwp: return 0
-        // The last bytes may be the tag.
-        case .gcm: return isOpening ? max(0, total - lengths.tag) : total
-        case .ctr: return total
-        case .ecb, .cbc, .cbcNoPad: return total / lengths.block * lengths.block
+        // The last bytes may be the tag, and what fits into one request needs no stream.
+        case .gcm where isOpening: return max(0, total - lengths.tag - 1) / Self.pieceLength * Self.pieceLength
+        case .gcm, .ctr, .ecb, .cbc, .cbcNoPad: return total
         }
     }
 
@@ -123,10 +132,6 @@ final class BlockCiphering: Ciphering, @unchecked Sendable {
     }
 
     private func send(_ piece: [UInt8]) throws(CKError) -> [UInt8] {
-        // ECB knows nothing of what came before, and KMSs have no multi-part requests for it.
-        guard mode != .ecb else {
-            return try piece.withBytes { bytes throws(CKError) in try request(bytes) }
-        }
         if stream == nil { stream = try begin() }
         guard let stream else { return [] }
         return try perform(sending: piece.count) { deadline throws(BackendError) in
@@ -137,14 +142,10 @@ final class BlockCiphering: Ciphering, @unchecked Sendable {
     func finish() throws(CKError) -> [UInt8] {
         if let result { return result }
         try checkLength(held.count + sent)
-        let output: [UInt8]
-        if mode == .ecb {
-            output = ready
-        } else if stream != nil {
-            output = try finishStream()
-        } else {
-            output = try held.withBytes { bytes throws(CKError) in try request(bytes) }
-        }
+        let output =
+            if stream != nil { try finishStream() } else {
+                try held.withBytes { bytes throws(CKError) in try request(bytes) }
+            }
         result = output
         return output
     }
@@ -202,7 +203,10 @@ final class BlockCiphering: Ciphering, @unchecked Sendable {
     private func begin() throws(CKError) -> any CipherStream {
         try key.token.perform(what, .operation(invalid: invalid), on: key.object.keyID, using: key.mechanism) {
             (backend, deadline) throws(BackendError) in
-            try backend.stream(direction, with: use.cipher, key: key.object.keyID, deadline: deadline)
+            if let chained = ChainedRequests(direction, use.cipher, key: key.object.keyID, at: backend) {
+                return chained
+            }
+            return try backend.stream(direction, with: use.cipher, key: key.object.keyID, deadline: deadline)
         }
     }
 

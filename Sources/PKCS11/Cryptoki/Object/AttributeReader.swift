@@ -12,8 +12,11 @@ package enum AttributeReader {
         guard let template else { return }
         // Values that only an export tells cost a round trip, once for the whole template. When the KMS refuses, the
         // other attributes are told all the same.
+        // CKA_VALUE_LEN answers a size query.
+        let knownLength = object.attributes.number(CKA_VALUE_LEN)
         let asksForExport = (0..<count).contains { index in
-            if case .exported = object.attributes[template[index].type] { true } else { false }
+            guard template[index].pValue != nil || knownLength == nil else { return false }
+            return if case .exported = object.attributes[template[index].type] { true } else { false }
         }
         var attributes = object.attributes
         var failure: CKError?
@@ -42,6 +45,8 @@ package enum AttributeReader {
     private static func value(_ attributes: AttributeSet, _ attribute: CK_ATTRIBUTE) throws(CKError) -> CK_ULONG {
         switch attributes[attribute.type] {
         case nil: throw CKError(CKR_ATTRIBUTE_TYPE_INVALID, attribute.type, "does not apply to this object")
+        case .exported where attribute.pValue == nil && attributes[CKA_VALUE_LEN] != nil:
+            return attributes.number(CKA_VALUE_LEN) ?? CK_UNAVAILABLE_INFORMATION
         case .sensitive, .exported: throw CKError(CKR_ATTRIBUTE_SENSITIVE, attribute.type, "cannot be read")
         case .bytes(let bytes):
             guard let target = attribute.pValue else { return CK_ULONG(bytes.count) }

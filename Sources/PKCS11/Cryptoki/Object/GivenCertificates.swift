@@ -29,7 +29,7 @@ struct GivenCertificates: Sendable {
     func matching(_ template: Template, in store: ObjectStore) -> [Object] {
         guard !objects.isEmpty, template.number(CKA_CLASS) ?? CKO_CERTIFICATE == CKO_CERTIFICATE else { return [] }
         return objects.map { named($0, in: store) }.filter { object in
-            template.matches(object) && !store.hasCertificate(object.attributes.value(CKA_VALUE) ?? [])
+            template.matches(object) && !store.has(certificate: object)
         }
     }
 

@@ -5,8 +5,7 @@ internal import KMSSupport
 
 /// The objects that are known of a token, and how old that knowledge is. All times are nanoseconds of a monotonic clock.
 struct ObjectDirectory: Sendable {
-    private(set) var objects: [Object] = []
-    private var positions: [CK_OBJECT_HANDLE: Int] = [:]
+    private var objects: ObjectTable = ObjectTable()
     /// What the KMS no longer names by the label or id that it had: gone, or renamed as a key is that was rotated. Hosts
     /// go on with its handle; if it is gone, the KMS says so.
     private var unnamed: [CK_OBJECT_HANDLE: Object] = [:]
@@ -26,12 +25,29 @@ struct ObjectDirectory: Sendable {
     /// Goes up with each invalidation: what was asked before is old when it arrives.
     private(set) var epoch: UInt64 = 0
 
-    subscript(handle: CK_OBJECT_HANDLE) -> Object? { positions[handle].map { objects[$0] } ?? unnamed[handle] }
+    subscript(handle: CK_OBJECT_HANDLE) -> Object? { objects[handle] ?? unnamed[handle] }
+
+    var all: [Object] { objects.all }
+
+    var count: Int { objects.count }
+
+    mutating func matching(_ template: Template) -> [Object] { objects.matching(template) }
+
+    /// Whether a search for this label or ID finds an object.
+    mutating func has(_ scope: SearchScope) -> Bool { named(by: scope).contains(where: scope.covers) }
+
+    private mutating func named(by scope: SearchScope) -> [Object] {
+        switch scope {
+        case .label(let label): objects.matching(Template([CKA_LABEL: Array(label.utf8)]))
+        case .id(let id, _): objects.matching(Template([CKA_ID: id]))
+        case .everything, .nothing: []
+        }
+    }
 
     // MARK: What is believed
 
     /// Whether the KMS need not be asked.
-    func answers(_ scope: SearchScope, _ rules: CacheRules, now: UInt64) -> Bool {
+    mutating func answers(_ scope: SearchScope, _ rules: CacheRules, now: UInt64) -> Bool {
         func isFresh(_ time: UInt64?, _ limit: UInt64) -> Bool { time.map { now &- $0 < limit } ?? false }
         // A long list takes its time, and must not be too old when it is here.
         let wasListed = isFresh(listed?.answered, rules.lifetime)
@@ -42,7 +58,7 @@ struct ObjectDirectory: Sendable {
             // configuration again: what was made for that must be there.
             return wasListed && isFresh(max(listed?.answered ?? 0, searchedAt ?? 0), rules.pause)
         case .label, .id:
-            if objects.contains(where: scope.covers) { return wasListed || isFresh(askedAt[scope], rules.lifetime) }
+            if has(scope) { return wasListed || isFresh(askedAt[scope], rules.lifetime) }
             let wasMissing = isFresh(askedAt[scope], rules.negative)
             // Only a list of everything tells that no object has an id: most ids follow from public keys.
             if case .id = scope, !wasListed { return false }
@@ -52,13 +68,13 @@ struct ObjectDirectory: Sendable {
     }
 
     /// Like `answers`, for a name that the setting `keys` lacks. A listing says nothing about it.
-    func answers(unlisted scope: SearchScope, _ rules: CacheRules, now: UInt64) -> Bool {
-        let limit: UInt64 = objects.contains(where: scope.covers) ? rules.lifetime : rules.negative
+    mutating func answers(unlisted scope: SearchScope, _ rules: CacheRules, now: UInt64) -> Bool {
+        let limit: UInt64 = has(scope) ? rules.lifetime : rules.negative
         return askedAt[scope].map { now &- $0 < limit } ?? false
     }
 
     /// True if the KMS was unreachable less than `negative` ago, and older answers cover the search.
-    func standsIn(for scope: SearchScope, _ rules: CacheRules, now: UInt64) -> Bool {
+    mutating func standsIn(for scope: SearchScope, _ rules: CacheRules, now: UInt64) -> Bool {
         guard let missedAt, now &- missedAt < rules.negative else { return false }
         return knows(scope)
     }
@@ -67,9 +83,7 @@ struct ObjectDirectory: Sendable {
     func wasConfirmed(_ scope: SearchScope) -> Bool { listed != nil || askedAt[scope] != nil }
 
     /// Whether there once was an answer.
-    func knows(_ scope: SearchScope) -> Bool {
-        isComplete || (scope != .everything && objects.contains(where: scope.covers))
-    }
+    mutating func knows(_ scope: SearchScope) -> Bool { isComplete || has(scope) }
 
     mutating func noteSearch(_ scope: SearchScope, now: UInt64) { if scope == .everything { searchedAt = now } }
 
@@ -99,22 +113,20 @@ struct ObjectDirectory: Sendable {
         var answered = answer
         let old: [Object]
         if scope == .everything {
-            old = objects
-            objects.removeAll { changedAt[$0.keyID] == nil }
+            old = objects.all
+            objects.keep { changedAt[$0.keyID] != nil }
         } else {
-            let keys = Set(answer.lazy.filter { keepsAll || scope.wouldList($0) }.map(\.keyID))
+            let keys = Set(answer.lazy.filter { keepsAll || scope.mayList($0) }.map(\.keyID))
             answered.removeAll { !keys.contains($0.keyID) }
-            old = objects.filter { (scope.wouldList($0) || keys.contains($0.keyID)) && changedAt[$0.keyID] == nil }
-            let doomed = Set(old.lazy.map(\.handle))
-            objects.removeAll { doomed.contains($0.handle) }
+            let others = named(by: scope).filter { scope.wouldList($0) && !keys.contains($0.keyID) }
+            old = (others + keys.flatMap { objects.faces(of: $0) }).filter { changedAt[$0.keyID] == nil }
+            for object in old { objects.remove(object.handle) }
         }
-        objects.reserveCapacity(objects.count + answered.count)
         for object in answered where changedAt[object.keyID] == nil { objects.append(object) }
-        index()
         let missing = retire(old)
         if scope == .everything {
             isComplete = true
-            unnamed = unnamed.filter { positions[$0.key] == nil && rules.keys.mayOmit(label: $0.value.label) }
+            unnamed = unnamed.filter { objects[$0.key] == nil && rules.keys.mayOmit(label: $0.value.label) }
             keepHandles(of: missing.filter { rules.keys.mayOmit(label: $0.label) })
         } else {
             let keys = Set(answered.lazy.map(\.keyID))
@@ -137,7 +149,7 @@ struct ObjectDirectory: Sendable {
     private mutating func retire(_ old: [Object]) -> [Object] {
         var missing: [Object] = []
         for object in old {
-            let current = positions[object.handle].map { objects[$0] }
+            let current = objects[object.handle]
             guard current !== object, current?.label != object.label else { continue }
             formerLabels.add(object)
             if current == nil { missing.append(object) }
@@ -153,24 +165,14 @@ struct ObjectDirectory: Sendable {
 
     /// The faces of a security object that was made or changed just now.
     mutating func replace(_ key: KeyID, by faces: [Object], now: UInt64) {
-        objects.removeAll { $0.keyID == key }
+        for old in objects.faces(of: key) { objects.remove(old.handle) }
         unnamed = unnamed.filter { $0.value.keyID != key }
-        objects += faces
-        index()
         changedAt[key] = now
-        askedAt = askedAt.filter { scope, _ in !faces.contains(where: scope.covers) }
-    }
-
-    /// A KMS that ignores where a page begins may name an object twice.
-    private mutating func index() {
-        positions = Dictionary(minimumCapacity: objects.count)
-        var isUnique = true
-        for (position, object) in objects.enumerated() {
-            if positions.updateValue(position, forKey: object.handle) != nil { isUnique = false }
+        for face in faces {
+            objects.append(face)
+            askedAt[.label(face.label)] = nil
+            askedAt[.id(face.attributes.value(CKA_ID) ?? [], face.objectClass)] = nil
         }
-        guard !isUnique else { return }
-        objects = objects.enumerated().filter { positions[$0.element.handle] == $0.offset }.map(\.element)
-        index()
     }
 }
 

@@ -59,19 +59,15 @@ final class ObjectStore: Sendable {
     func invalidate() { directory.withLock { $0.invalidate() } }
 
     /// Without asking the KMS.
-    func matching(_ template: Template) -> [Object] { directory.withLock { $0.objects }.filter(template.matches) }
+    func matching(_ template: Template) -> [Object] { directory.withLock { $0.matching(template) } }
 
     func key(withPublicKey info: [UInt8]) -> Object? {
-        directory.withLock { directory in
-            directory.objects.first {
-                $0.objectClass == CKO_PRIVATE_KEY && $0.attributes.matches(CKA_PUBLIC_KEY_INFO, info)
-            }
-        }
+        matching(Template([CKA_CLASS: CKO_PRIVATE_KEY.bytes, CKA_PUBLIC_KEY_INFO: info])).first
     }
 
     /// The private keys that a signature can use without a request.
     var knownPublicKeys: Set<[UInt8]> {
-        let objects: [Object] = directory.withLock { $0.objects }.filter { $0.objectClass == CKO_PRIVATE_KEY }
+        let objects: [Object] = matching(Template([CKA_CLASS: CKO_PRIVATE_KEY.bytes]))
         let known: [[UInt8]] = objects.compactMap(\.publicKeyInfo)
         return Set(known + listedKeys.withLock { $0.values.compactMap(\.publicKey) })
     }
@@ -83,10 +79,10 @@ final class ObjectStore: Sendable {
 
     func forgetListedKeys() { listedKeys.withLock { $0 = [:] } }
 
-    func hasCertificate(_ der: [UInt8]) -> Bool {
-        directory.withLock { directory in
-            directory.objects.contains { $0.objectClass == CKO_CERTIFICATE && $0.attributes.matches(CKA_VALUE, der) }
-        }
+    func has(certificate: Object) -> Bool {
+        let types = [CKA_CLASS, CKA_SERIAL_NUMBER, CKA_VALUE]
+        let values = types.map { certificate.attributes.value($0) ?? [] }
+        return !matching(Template(Dictionary(uniqueKeysWithValues: zip(types, values)))).isEmpty
     }
 
     /// The faces of a security object that was made or changed just now.
@@ -100,7 +96,7 @@ final class ObjectStore: Sendable {
     /// Makes sure that what is known can be searched and one more object added to it.
     ///
     /// - Throws: CKR_HOST_MEMORY.
-    func requireRoom() throws(CKError) { try HostMemory.require(64 * directory.withLock { $0.objects.count }) }
+    func requireRoom() throws(CKError) { try HostMemory.require(64 * directory.withLock { $0.count }) }
 
     /// The host has what it searched for. While it goes on like this, what is known is good enough.
     func noteSearch(_ scope: SearchScope) { directory.withLock { $0.noteSearch(scope, now: now()) } }
@@ -225,10 +221,8 @@ final class ObjectStore: Sendable {
 
     private func refresh(_ scope: SearchScope) throws(BackendError) {
         try ask(scope)
-        guard case .id = scope, !hasVersionIDs, !directory.withLock({ $0.objects }).contains(where: scope.covers) else {
-            return
-        }
-        // Ids that follow from public keys are found in a list of everything only.
+        guard case .id = scope, !hasVersionIDs, !directory.withLock({ $0.has(scope) }) else { return }
+        // Except with kmsd, IDs that follow from public keys are found in a list of everything only.
         if !directory.withLock({ $0.answers(scope, rules, now: now()) }) { try ask(.everything) }
     }
 
@@ -262,7 +256,7 @@ final class ObjectStore: Sendable {
         let scope = flight.scope
         let query: KeyQuery = flight.unlisted ?? scope.query
         let began = now()
-        let known = KnownObjects(scope == .everything ? directory.withLock { $0.objects } : [])
+        let known = KnownObjects(scope == .everything ? directory.withLock { $0.all } : [])
         var objects: [Object] = []
         var unsupported: [KeyDescription] = []
         var count = 0

@@ -46,14 +46,16 @@ enum SearchScope: Hashable, Sendable {
         }
     }
 
-    /// True if the KMS's answer to this search would contain `object`, were it still there. The KMS matches stored ids
-    /// only, not those computed from public keys.
+    /// Whether `object` belongs in the KMS's answer to this search.
+    func mayList(_ object: Object) -> Bool {
+        guard case .id(let id, let wanted) = self else { return covers(object) }
+        return object.hasID(id) && (wanted == CKO_CERTIFICATE || object.objectClass != CKO_CERTIFICATE)
+    }
+
+    /// True if that answer would contain `object`, were it still there. Only kmsd matches the IDs that are computed from
+    /// public keys.
     func wouldList(_ object: Object) -> Bool {
-        switch self {
-        case .id(let id, let wanted):
-            object.hasStoredID && object.hasID(id)
-                && (wanted == CKO_CERTIFICATE || object.objectClass != CKO_CERTIFICATE)
-        default: covers(object)
-        }
+        guard case .id = self else { return covers(object) }
+        return object.hasStoredID && mayList(object)
     }
 }

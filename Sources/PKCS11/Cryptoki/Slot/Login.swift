@@ -253,8 +253,7 @@ package final class Login: Sendable {
         }
         guard !state.withLock({ $0.isConfiguredAccepted }) else { return credential.follow(deadline) }
         let current = configuredReference.flatMap { try? credential.resolve($0) } ?? configured
-        try accept(current, from: configuredReference, pin: nil, deadline: deadline)
-        return true
+        return try accept(current, from: configuredReference, pin: nil, deadline: deadline)
     }
 
     private func login(pin bytes: UnsafeRawBufferPointer, deadline: Deadline) throws(CKError) -> Bool {
@@ -273,19 +272,23 @@ package final class Login: Sendable {
             Log.error("C_Login: \(error.description)")
             throw CKError(CKR_PIN_INCORRECT)
         }
-        try accept(named, from: CredentialSource.isReference(pin) ? pin : nil, pin: pin, deadline: deadline)
-        return true
+        return try accept(named, from: CredentialSource.isReference(pin) ? pin : nil, pin: pin, deadline: deadline)
     }
 
     /// Logs in at the KMS, and remembers that, unless a logout has ended meanwhile.
     ///
     /// - Parameter pin: as the host gave it; nil: `new` is the slot's own credential.
-    private func accept(_ new: Secret, from reference: Secret?, pin: Secret?, deadline: Deadline) throws(CKError) {
+    /// - Returns: whether the KMS was asked. It is not if the PIN and the slot's own credential are the same.
+    private func accept(_ new: Secret, from reference: Secret?, pin: Secret?, deadline: Deadline) throws(CKError)
+        -> Bool
+    {
         let before = logouts
-        try authenticate(new, from: reference, isPIN: pin != nil, deadline: deadline)
+        let isKnown = state.withLock { $0.accepted != nil } && credential.rebind(new, to: reference)
+        if !isKnown { try authenticate(new, from: reference, isPIN: pin != nil, deadline: deadline) }
         let salt = try randomSalt()
         let pinHash: Secret? = if let pin { try hash(pin, salt) } else { nil }
         state.withLock { if $0.logouts == before { $0.accepted = Accepted(salt: salt, pinHash: pinHash) } }
+        return !isKnown
     }
 
     private func authenticate(_ new: Secret, from reference: Secret?, isPIN: Bool, deadline: Deadline) throws(CKError) {

@@ -45,7 +45,7 @@ extension Token {
     private func update(
         _ before: KeyDescription, _ after: KeyDescription, _ backend: any Backend, _ deadline: Deadline
     ) throws(BackendError) -> KeyDescription {
-        var changes = KeyChanges()
+        var changes = KeyChanges(to: before)
         if after.operations != before.operations { changes.operations = after.operations }
         changes.attributes = after.attributes
         guard after.label != before.label, let name = KeyName.of(after.label) else {
@@ -93,7 +93,7 @@ extension Token {
     ) throws(BackendError) {
         let key = object.keyID
         let isPair = object.objectClass == CKO_PRIVATE_KEY || object.objectClass == CKO_PUBLIC_KEY
-        guard isPair else {
+        guard isPair, object.key?.isPublicOnly != true else {
             try backend.delete(key, deadline: deadline)
             return store.remove(key)
         }
@@ -105,14 +105,14 @@ extension Token {
         case (CKO_PUBLIC_KEY, false) where !description.isChangeable:
             pairs.withLock { _ = $0.hidden.insert(object.handle) }
         case (CKO_PUBLIC_KEY, false):
-            var changes = KeyChanges()
+            var changes = KeyChanges(to: description)
             changes.attributes = description.attributes
             changes.attributes?[KeyPairObjects.hiddenPublicKey] = Array("true".utf8)
             refresh(try backend.update(key, changes, deadline: deadline))
         case (CKO_PRIVATE_KEY, false) where !isPublicGone && backend.capabilities.contains(.deletePrivateHalf):
             try backend.deletePrivateHalf(key, deadline: deadline)
             // From now on the public key is the whole object, so what is kept for it becomes what is kept.
-            var changes = KeyChanges()
+            var changes = KeyChanges(to: description)
             changes.attributes = KeyPairObjects.publicAttributes(description.attributes)
             refresh(try backend.update(key, changes, deadline: deadline))
         default:

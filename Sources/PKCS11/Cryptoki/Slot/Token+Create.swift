@@ -41,7 +41,7 @@ extension Token {
             return store.overlay != nil && draft[CKA_LABEL] == nil && object.hasID(draft[CKA_ID] ?? [])
                 ? object.handle : nil
         }
-        var changes = KeyChanges()
+        var changes = KeyChanges(to: description)
         var attributes = description.attributes
         attributes[KeyPairObjects.impliedPublicKey] = nil
         attributes.merge(

@@ -32,7 +32,8 @@ extension Token {
             ) { (backend, specification, deadline) throws(BackendError) in
                 try scheme.derive(specification, backend, deadline)
             }
-            return try self.handle(of: CKO_SECRET_KEY, in: objects)
+            let placed = localized(objects, draft, "C_DeriveKey", owner) { secrecy.mark(&$0) }
+            return try self.handle(of: CKO_SECRET_KEY, in: placed)
         }
         let value = try scheme.value(length: length)
         let objects = try place(value, draft, "C_DeriveKey", owner, invalid: CKR_DEVICE_ERROR) { secrecy.mark(&$0) }

@@ -13,7 +13,7 @@ extension Token {
         let found = try store.find(template, login: login)
         // A key reference has the public key, and finds its key in one listing for all references.
         let hasID = template.value(CKA_ID)?.isEmpty == false && !template.hasPublicKey
-        guard found.isEmpty, isAsked || hasID, let label = template.label,
+        guard found.isEmpty, isAsked || hasID, !backend.capabilities.contains(.noVersions), let label = template.label,
             let current = store.matching(Template([CKA_LABEL: Array(label.utf8)])).first(where: { $0.key != nil })
         else { return found }
         let matches = template.without(CKA_LABEL).matches

@@ -113,7 +113,7 @@ extension Token {
             key.keyID.kind == .local || !cipher.hasOneHash
             ? try unwrapHere(ciphertext, cipher, KeyInUse(object: key, facts: facts, token: self), draft, owner)
             : try unwrapRemotely(ciphertext, cipher, key, draft, owner, using: request.type)
-        return try self.handle(of: draft.objectClass, in: objects)
+        return try self.handle(of: draft.objectClass, in: localized(objects, draft, "C_UnwrapKey", owner))
     }
 
     private func unwrapRemotely(

@@ -64,6 +64,20 @@ extension Token {
         }
     }
 
+    /// With `session_keys = "local"`, moves a new session key into this process if the program may read it anyway. If the
+    /// KMS refuses the export, the key stays there.
+    func localized(
+        _ objects: [Object], _ draft: ObjectDraft, _ function: String, _ owner: ObjectOwner,
+        _ change: (inout KeySpecification) -> Void = { _ in }
+    ) -> [Object] {
+        guard sessionKeyResidence == .local, let key = objects.first, key.keyID.kind == .transient,
+            key.hasReadableValue,
+            let local = try? place(value(of: key), draft, function, owner, invalid: CKR_DEVICE_ERROR, change)
+        else { return objects }
+        forget { $0.keyID == key.keyID }
+        return local
+    }
+
     private func privateKey(_ value: Secret, for draft: ObjectDraft, invalid: CK_RV) throws(CKError) -> PrivateKey {
         let key = try CKError.failing(invalid) { () throws(CryptoError) in try PrivateKey(der: value, in: context) }
         guard key.kind.keyType == draft.subtype else { throw CKError(invalid) }

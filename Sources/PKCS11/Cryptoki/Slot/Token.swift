@@ -28,7 +28,7 @@ package final class Token: Sendable {
     let signatureLimit: SignatureLimit?
     let batcher: SignatureBatcher?
     let publicKeys: PublicKeyCache = PublicKeyCache()
-    /// Where the keys live that a session generates.
+    /// Where the keys live that a session generates, and the readable ones that it unwraps or derives.
     let sessionKeyResidence: Residence
     let fallback: Fallback?
     let notices: Notices = Notices()

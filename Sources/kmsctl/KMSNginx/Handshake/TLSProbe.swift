@@ -10,7 +10,7 @@ import OpenSSLCrypto
 /// A handshake with a server, to see the chain that it sends.
 ///
 /// The caller compares that chain with a known one, so no CA is involved. The handshake proves that the key signs.
-package struct TLSProbe: Hashable, Codable {
+package struct TLSProbe: Hashable, Codable, Sendable {
     package struct Failure: Error {
         package let reason: String
         package let isConnected: Bool

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import Glibc
+import KMSBackend
 import KMSSupport
 import OpenSSLCrypto
 
@@ -16,7 +18,19 @@ package protocol ServerControl {
     /// Makes a handshake, and returns the certificates as they were sent. There is at least one.
     func certificates(at probe: TLSProbe, like expected: Certificate) throws(TLSProbe.Failure) -> [Certificate]
 
+    /// Makes these handshakes concurrently. While `body` runs, `certificates` returns each success once.
+    ///
+    /// - Returns: whether all have succeeded.
+    func prefetching(_ handshakes: [TLSProbe: Certificate], _ body: () -> Void) -> Bool
+
     func response(to probe: HTTPProbe) -> HTTPProbe.Response
+}
+
+extension ServerControl {
+    package func prefetching(_ handshakes: [TLSProbe: Certificate], _ body: () -> Void) -> Bool {
+        body()
+        return true
+    }
 }
 
 package struct Reload {
@@ -37,6 +51,7 @@ final class ShellControl: ServerControl {
     private let reloadCommand: () -> String
     /// The handshakes that have timed out in a row. After two, the other sites of a frozen server do not wait.
     private var timeouts: [TLSProbe.Failure] = []
+    private var prefetched: [TLSProbe: (expected: [UInt8], sent: [Certificate])] = [:]
 
     init(testCommand: String, environment: @escaping () -> ChildEnvironment, reloadCommand: @escaping () -> String) {
         self.testCommand = testCommand
@@ -70,6 +85,9 @@ final class ShellControl: ServerControl {
     }
 
     func certificates(at probe: TLSProbe, like expected: Certificate) throws(TLSProbe.Failure) -> [Certificate] {
+        if prefetched[probe]?.expected == expected.der, let known = prefetched.removeValue(forKey: probe) {
+            return known.sent
+        }
         if timeouts.count >= 2 { throw timeouts[0] }
         let result = Result { () throws(TLSProbe.Failure) in try probe.certificates(like: expected) }
         if case .failure(let failure) = result, failure.isConnected, failure.isUnresponsive {
@@ -78,6 +96,20 @@ final class ShellControl: ServerControl {
             timeouts = []
         }
         return try result.get()
+    }
+
+    /// A failure is not kept: at a server that blocks on its KMS, it may come from the wait for the other handshakes.
+    func prefetching(_ handshakes: [TLSProbe: Certificate], _ body: () -> Void) -> Bool {
+        let list = Array(handshakes)
+        // Each handshake restores the handler that it has found.
+        let handler = signal(SIGPIPE, SIG_IGN)
+        let results = try? Crew.map(list, threads: list.count) { try? $0.key.certificates(like: $0.value) }
+        signal(SIGPIPE, handler)
+        for case let ((probe, expected), sent?) in zip(list, results ?? []) { prefetched[probe] = (expected.der, sent) }
+        let isComplete = prefetched.count == list.count
+        body()
+        prefetched = [:]
+        return isComplete
     }
 
     func response(to probe: HTTPProbe) -> HTTPProbe.Response { probe.send() }

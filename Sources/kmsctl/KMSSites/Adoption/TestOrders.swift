@@ -8,7 +8,7 @@ import KMSSupport
 
 /// The test orders with which an adoption proves the renewal of its sites.
 enum TestOrders {
-    /// CAs limit the number of orders.
+    /// CAs limit the number of orders. Let's Encrypt also limits a burst of nonces to this.
     static var maxCount: Int { 10 }
 
     /// Tests the sites that this server will renew by itself. A failure undoes the adoption.
@@ -23,15 +23,22 @@ enum TestOrders {
         let byNovelty = Dictionary(grouping: renewed) { servers.insert($0.site.renewal?.server).inserted }
         let chosen = (byNovelty[true, default: []] + byNovelty[false, default: []]).prefix(maxCount)
         var failures: [(name: String, failure: CommandFailure)] = []
-        try Progress.each(Array(chosen), "testing renewals") { item in
-            do {
+        let tests = chosen.map { item in
+            Result {
                 var job = try jobs.job(for: Site(item.site, host.nginx), connect: connect)
                 // After a failure, no `site` command would find the site.
                 job.selector = nil
-                guard let problem = try job.test().downgrade else { return }
+                // lego's own port, a hook or a DNS provider may serve only one order at a time.
+                job.state.hasOwnLock = job.acme.options.has("http.webroot") && !job.acme.options.hasHook
+                return job
+            }
+        }
+        for (item, result) in zip(chosen, try ConcurrentTests.run(tests)) {
+            do {
+                guard let problem = try result.get().downgrade else { continue }
                 throw CommandFailure(
                     .issuance, problem.message, remedy: "Specify the site's own CA with --acme-server.")
-            } catch var failure as CommandFailure where !failure.endsRun {
+            } catch var failure as CommandFailure {
                 let name = item.members[0].use.title
                 failure.message = "the test renewal of \(name) failed: \(failure.message)"
                 failures.append((name, failure))
@@ -63,8 +70,9 @@ enum TestOrders {
             guard let renewer = own, try renewer.servers().allAnswer(for: record.thumbprint) else { return later }
             let tasks = try RenewerPlan(renewer, selection: Array(keys.prefix(maxCount))).tasks
             defer { try? RenewerRun.reportRecords(of: renewer) }
-            try Progress.each(tasks.filter { $0.result?.needsTest != false }, "testing renewals") { task in
-                if let problem = try task.job.get().test().downgrade { throw problem }
+            let jobs = tasks.filter { $0.result?.needsTest != false }.map { task in Result { try task.job.get() } }
+            for result in try ConcurrentTests.run(jobs) {
+                if let problem = try result.get().downgrade { throw problem }
             }
             return "A test order has succeeded for \(tasks.count) of them."
         } catch {

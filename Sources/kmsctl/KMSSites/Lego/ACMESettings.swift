@@ -16,8 +16,8 @@ package struct ACMESettings {
     var user: LegoUser?
     /// Whether lego's messages appear only after a failure.
     package var isQuiet: Bool = true
-    /// Is called again and again while a slow lego runs.
-    var whileSlow: () -> Void = {}
+    /// Is called again and again while lego runs, so that other orders can run meanwhile.
+    var whileWaiting: (_ isSlow: Bool) -> Void = { _ in }
     /// The file for the variables of a DNS provider, if those of the shell are ignored.
     private(set) var variablesFile: String?
     private var configuredVariables: [String: String] = [:]

@@ -289,6 +289,7 @@ package final class Lego: ACMEClient {
             ) {
                 log.poll()
                 if usualEnd.isOver { noteSlowness() }
+                setup.whileWaiting(usualEnd.isOver)
                 return log.refusedWait != nil
             }
         } catch {
@@ -301,7 +302,6 @@ package final class Lego: ACMEClient {
     private func noteSlowness() {
         let party = options.provider == nil ? "the CA" : "the DNS records and the CA"
         if setup.isQuiet { Output.noteOnce("waiting for \(party); that can take some minutes, and at most an hour") }
-        setup.whileSlow()
     }
 
     /// A renewer may have only its state directory to write to. Before the setup, its group has no folder there.

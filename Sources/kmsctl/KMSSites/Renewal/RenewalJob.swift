@@ -16,7 +16,7 @@ package struct RenewalJob {
     let key: String
     let store: ChainStore
     package var acme: ACMESettings
-    let state: RenewalState
+    var state: RenewalState
     let rules: CertificateRules
     let connect: Connect
     package var client: (ACMESettings) -> any ACMEClient = { $0.lego }

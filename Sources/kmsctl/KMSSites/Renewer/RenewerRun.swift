@@ -164,7 +164,7 @@ package final class RenewerRun {
 
     private func perform(_ task: RenewerPlan.Task, _ outcome: inout Outcome) throws {
         var job = try task.job.get()
-        job.acme.whileSlow = workBesideSlowOrder
+        job.acme.whileWaiting = { [self] isSlow in if isSlow { workBesideSlowOrder() } }
         if task.site.record?.usesHTTPChallenge == true { job.serverWait = renewer.serverWait }
         let isChecked = needsRenewal(task)
         let isTested = tests?.keys.contains(task.site.key) == true

@@ -90,15 +90,31 @@ package final class Observer {
         var count = 0
         // A small server gets the same result on a slow machine, unless its handshakes hang.
         var hasFailure = false
-        while !deadline.isOver || (count < Self.minFullChecks && !hasFailure), let index = remaining.popFirst() {
-            statuses[index] = status(of: sites[index], .full)
-            if case .handshakeFailed = statuses[index].observation.served { hasFailure = true }
-            count += 1
+        // The first handshake is alone, because a frozen server would let all of them wait.
+        var batchSize = 1
+        var mayOverlap = true
+        while !remaining.isEmpty, !deadline.isOver || (count < Self.minFullChecks && !hasFailure) {
+            let batch = remaining.prefix(batchSize)
+            remaining.removeFirst(batch.count)
+            var handshakes: [TLSProbe: Certificate] = [:]
+            for seen in batch.map({ statuses[$0].observation }) where batch.count > 1 {
+                if let probe = seen.target { handshakes[probe] = seen.installed?.leaf }
+            }
+            let isComplete = host.nginx.control.prefetching(handshakes) {
+                for index in batch {
+                    statuses[index] = status(of: sites[index], .full)
+                    if case .handshakeFailed = statuses[index].observation.served { hasFailure = true }
+                }
+            }
+            count += batch.count
+            if !isComplete || hasFailure { mayOverlap = false }
+            batchSize = mayOverlap ? Self.concurrentHandshakes : 1
         }
         return (statuses, remaining.count)
     }
 
     private static var minFullChecks: Int { 16 }
+    private static var concurrentHandshakes: Int { 15 }
 
     /// A handshake would then only wait for its deadline.
     private func lacksEveryKMS(_ status: SiteStatus) -> Bool {

@@ -35,7 +35,7 @@ struct UnknownCommand {
         ]
     }
 
-    private let commands: [CommandName] = CommandName.all
+    private let commands: [CommandName]
     /// The known group, such as `site`, if the unknown word follows one.
     private let group: [String]
     private let word: String
@@ -43,6 +43,9 @@ struct UnknownCommand {
 
     init?(_ arguments: [String]) {
         var words = arguments.drop { $0 == "help" }.prefix { !$0.hasPrefix("-") }
+        guard !words.isEmpty else { return nil }
+        let commands = CommandName.all
+        self.commands = commands
         let isKnown = commands.contains { words.starts(with: $0.words) || $0.words.starts(with: words) }
         guard !isKnown else { return nil }
         let hasGroup = commands.contains { $0.words.first == words.first }

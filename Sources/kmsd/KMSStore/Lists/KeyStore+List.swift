@@ -1,4 +1,5 @@
 internal import FortanixAPI
+internal import FoundationEssentials
 package import GRDB
 package import KMSModel
 
@@ -38,6 +39,8 @@ package struct KeyQuery: Sendable {
     /// The `pkcs11-label` of an object's metadata, as it is or percent-coded, or else its name; or the
     /// `pkcs11-public-label` of a key pair.
     package var label: String?
+    /// The `pkcs11-id` of an object's metadata, or else the default ID of its public key.
+    package var pkcs11ID: [UInt8]?
     /// Id of an app or user.
     package var creator: String?
     package var filter: ListFilter?
@@ -85,7 +88,7 @@ extension KeyQuery {
 
     /// SQLite's word for "no index for this column". It thinks best of the one that gives the order; where metadata
     /// is looked for that would be to read all objects in their order instead of the few that have it.
-    fileprivate var plus: String { label == nil && customMetadata.isEmpty ? "" : "+" }
+    fileprivate var plus: String { label == nil && pkcs11ID == nil && customMetadata.isEmpty ? "" : "+" }
 
     /// Fields of a filter that the index `sobject_by_facts` has, or that need no JSON.
     private static var facts: Set<String> {
@@ -97,7 +100,7 @@ extension KeyQuery {
 
     /// Whether that index has all that decides which objects fit. Then the JSON of none has to be read for it.
     private var isOfFacts: Bool {
-        guard name == nil, label == nil, customMetadata.isEmpty, creator == nil else { return false }
+        guard name == nil, label == nil, pkcs11ID == nil, customMetadata.isEmpty, creator == nil else { return false }
         return filter?.fields.isSubset(of: KeyQuery.facts) ?? true
     }
 
@@ -203,6 +206,16 @@ extension KeyStore {
             let key = PKCS11Metadata.label
             let coded = PercentCoding.encode(label.utf8)
             arguments += [key, PKCS11Metadata.publicLabel, label, coded, query.account, label, key]
+        }
+        if let id = query.pkcs11ID {
+            condition += """
+                 AND kid IN (
+                    SELECT kid FROM sobject_metadata WHERE key = ? AND value = ?
+                    UNION ALL
+                    SELECT kid FROM sobject AS hashed WHERE default_id = ? AND NOT EXISTS (
+                        SELECT 1 FROM sobject_metadata WHERE kid = hashed.kid AND key = ?))
+                """
+            arguments += [PKCS11Metadata.id, PercentCoding.encode(id), Data(id), PKCS11Metadata.id]
         }
         if let creator = query.creator {
             condition += """

@@ -2,6 +2,7 @@ package import FortanixAPI
 internal import FoundationEssentials
 package import GRDB
 internal import KMSModel
+internal import OpenSSLCrypto
 
 /// A security object as stored: what the API shows of it, and the sealed key material.
 package struct KeyRecord: Sendable {
@@ -24,13 +25,13 @@ package enum KeyStore {
         try checkName(record, in: db)
         try db.execute(
             sql: """
-                INSERT INTO sobject (kid, acct_id, group_id, name, obj_type, attributes, sealed_value, ends)
-                VALUES (?, ?, ?, ?, ?, ?, ?, ?)
+                INSERT INTO sobject (kid, acct_id, group_id, name, obj_type, attributes, sealed_value, ends, default_id)
+                VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)
                 """,
             arguments: [
                 record.kid, record.object.acctID, record.object.groupID, record.object.name,
                 record.object.objType.rawValue, try json(record.object), record.sealedValue.map { Data($0) },
-                try end(of: record.object),
+                try end(of: record.object), try defaultID(of: record.object.pubKey),
             ])
     }
 
@@ -38,10 +39,10 @@ package enum KeyStore {
     package static func update(_ record: KeyRecord, in db: Database) throws {
         try checkName(record, in: db)
         try db.execute(
-            sql: "UPDATE sobject SET name = ?, group_id = ?, attributes = ?, ends = ? WHERE kid = ?",
+            sql: "UPDATE sobject SET name = ?, group_id = ?, attributes = ?, ends = ?, default_id = ? WHERE kid = ?",
             arguments: [
                 record.storedName, record.object.groupID, try json(record.object), try end(of: record.object),
-                record.kid,
+                try defaultID(of: record.object.pubKey), record.kid,
             ])
     }
 
@@ -130,6 +131,13 @@ package enum KeyStore {
 
     private static func end(of object: Sobject) throws -> Int64? {
         object.end(in: try ProcessContext.get())?.seconds
+    }
+
+    /// The CKA_ID of a key or certificate that stores none.
+    static func defaultID(of publicKey: Data?) throws -> Data? {
+        guard let publicKey else { return nil }
+        let context = try ProcessContext.get()
+        return (try? PublicKey.identifier(subjectPublicKeyInfo: Array(publicKey), in: context)).map { Data($0) }
     }
 
     private static func json(_ object: Sobject) throws -> String {

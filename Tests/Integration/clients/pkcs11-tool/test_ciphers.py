@@ -3,10 +3,13 @@
 OpenSC 0.23 knows AES in ECB and CBC for both directions, and decryption with RSA.
 """
 
+import base64
 import os
 
 from clients import openssl_program as openssl
 import pytest
+from pages import code_block
+from processes import run
 
 pytestmark = pytest.mark.slow
 
@@ -152,3 +155,21 @@ def decrypt_rsa(shared, mechanism: str, sealed: bytes, *options) -> bytes:
 
 def hash_name(digest: str) -> str:
     return "SHA-1" if digest == "sha1" else digest.upper()
+
+
+def test_the_manuals_data_key(own, token, tmp_path):
+    own.import_key("AES:32", os.urandom(32), "02")
+    data = os.urandom(100_000)
+    (tmp_path / "data").write_bytes(data)
+    script = code_block("mechanisms.md", "data.key").replace("/usr/lib/kms-pkcs11/kms_pkcs11.so", str(token.module))
+    env = token.env | {"FORTANIX_API_KEY": token.pin, "GNUPGHOME": str(tmp_path)}
+    assert run("bash", "-euo", "pipefail", "-c", script, env=env, cwd=tmp_path).stdout == data
+    run("gpgconf", "--kill", "all", env=env)
+
+
+def test_a_listing_without_the_permission_to_export(own, kms, token):
+    """The size query of a readable key succeeds without a request, and the read then fails."""
+    own("--keygen", "--key-type", "AES:32", "--label", "readable", "--extractable")
+    (app,) = [app for app in kms.json("app", "list") if app["app_id"] in base64.b64decode(token.pin).decode()]
+    kms.run_kmsctl("app", "update", app["name"], "--group", f"{app['name']}=ENCRYPT")
+    assert b"readable" in own("--list-objects").stdout

@@ -54,12 +54,13 @@ def host(site, server, tmp_path):
     """`host(cache_ttl=…)`: logged in, through the counting server."""
     opened = []
 
-    def start(is_logged_in: bool = True, **configuration) -> ModuleHost:
+    def start(is_logged_in: bool = True, variables: dict[str, str] | None = None, **configuration) -> ModuleHost:
         path = write_configuration(
             tmp_path / "kms-pkcs11.conf", site.ca_file,
             api_endpoint=f"https://localhost:{server.port}", **configuration,
         )  # fmt: skip
-        one = ModuleHost(site.module, clean_environment(KMS_PKCS11_CONF=str(path)), tmp_path / "log")
+        one = ModuleHost(site.module, clean_environment(KMS_PKCS11_CONF=str(path)) | (variables or {}), tmp_path / "log")
+        one.pin = site.pin
         opened.append(one)
         has_short_timeout = configuration.get("retry_timeout_millis", PATIENCE * 1000) < PATIENCE * 1000
         if is_logged_in and has_short_timeout:

@@ -56,7 +56,7 @@ def test_a_known_id_is_one_request(host, server, site):
 
 
 def test_an_id_that_follows_from_the_public_key(host, server, site):
-    """The KMS does not know it, so everything is listed: once."""
+    """kmsd finds it without a listing."""
     first = host(cache_ttl=LONG)
     (key,) = first.find(label=site.key, kind=PRIVATE)
     computed = first.attributes(key=key)[1]
@@ -64,8 +64,18 @@ def test_an_id_that_follows_from_the_public_key(host, server, site):
     asked = server.count(LIST)
     for kind in (PRIVATE, PUBLIC):
         assert len(second.find(kind=kind, id=computed)) == 1
-    # By id, a page, and the empty one that ends it.
-    assert server.count(LIST) - asked == 3
+    assert ["pkcs11_id=" in request.path for request in server.requests if request.route == LIST][asked:] == [True] * 2
+
+
+def test_an_id_that_the_kms_cannot_search_for(host, server, site):
+    """DSM knows only stored IDs, so everything is listed: once."""
+    first = host()
+    computed = first.attributes(key=first.find(label=site.key, kind=PRIVATE)[0])[1]
+    second, asked = host(cache_ttl=LONG), server.count(LIST)
+    server.spoil(lambda exchange: exchange.send(200, {"Content-Type": "application/json"}, b"[]"), LIST, times=1)
+    for kind in (PRIVATE, PUBLIC):
+        assert len(second.find(kind=kind, id=computed)) == 1
+    assert server.count(LIST) - asked == 2
 
 
 @pytest.mark.parametrize("by_label", [False, True])
@@ -74,8 +84,7 @@ def test_eight_threads_ask_once(host, server, site, by_label):
     search = {"label": site.key} if by_label else {}
     found = one.find_in_threads(count=8, **search)
     assert all(found) and all(other == found[0] for other in found)
-    # A listing of everything ends with an empty page.
-    assert server.count(LIST) == (1 if search else 2)
+    assert server.count(LIST) == 1
 
 
 def test_eight_threads_share_a_failure(host, server):

@@ -7,7 +7,7 @@ import pytest
 from clients.pkcs11_tool import PKCS11Tool
 from kms import write_configuration
 from module_host import PRIVATE
-from processes import NEVER, clean_environment
+from processes import NEVER, clean_environment, wait_until
 
 LOGIN, REFRESH, END = (f"POST /sys/v1/session/{name}" for name in ("auth", "refresh", "terminate"))
 SIGN = "POST /crypto/v1/sign"
@@ -26,7 +26,7 @@ def test_the_end_of_the_hosts_sessions_is_the_kms_sessions_end(signer, server, s
     one, key = signer
     alive = site.kms.sessions()
     getattr(one, end)()
-    assert site.kms.sessions() == alive - 1
+    wait_until(lambda: site.kms.sessions() == alive - 1, "the session's end")
     # As before: the PIN is known, so the login asks nobody.
     asked = len(server.requests)
     one.initialise() if end == "finalise" else one.open()
@@ -89,13 +89,15 @@ def test_a_child_that_was_forked_after_the_end(signer, server, site):
     assert (server.count(LOGIN), server.count(END)) == (2, 1)
     one.tell(child=child, name="close")
     one.dismiss(child=child)
-    assert (server.count(LOGIN), server.count(END)) == (2, 2)
+    wait_until(lambda: (server.count(LOGIN), server.count(END)) == (2, 2), "the second session's end")
 
 
 @pytest.mark.slow
 def test_a_silent_kms_does_not_keep_a_host_from_ending(host, server, bound):
     one = host(retry_timeout_millis=NEVER * 1000, **{"log.level": "info"})
     server.spoil(lambda exchange: exchange.wait())
+    # On a connection that has just answered, the module does not wait at all.
+    time.sleep(1.1)
     began = time.monotonic()
     one.finalise()
     bound(time.monotonic() - began, 2, "seconds of C_Finalize")
@@ -122,10 +124,9 @@ def list_objects(site, directory, count: int):
     for _ in range(count):
         assert ("Private", site.key) in tool.objects(site.pin)
     # Others may end in the meantime.
-    assert site.kms.sessions() <= alive
+    wait_until(lambda: site.kms.sessions() <= alive, "the sessions' end")
 
 
-@pytest.mark.slow
 def test_pkcs11_tool_leaves_no_session(site, tmp_path):
     list_objects(site, tmp_path, 10)
 

@@ -57,6 +57,9 @@ class Relay:
     def passed(self, source: socket.socket, chunk: bytes):
         """Called with everything that is passed on."""
 
+    def ended(self, source: socket.socket):
+        """Called when a side has nothing more to send."""
+
     def _pump(self, source: socket.socket, target: socket.socket):
         try:
             while chunk := source.recv(65536):
@@ -64,6 +67,7 @@ class Relay:
                 target.sendall(chunk)
         except OSError:
             pass
+        self.ended(source)
         for one in (source, target):
             try:
                 one.shutdown(socket.SHUT_RDWR)

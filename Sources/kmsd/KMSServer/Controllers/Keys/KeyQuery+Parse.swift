@@ -33,7 +33,7 @@ extension KeyQuery {
             guard let id = Base64URL.decode(text) else {
                 throw .badRequest("Query parameter \"pkcs11_id\" must be base64")
             }
-            customMetadata[PKCS11Metadata.id] = PercentCoding.encode(id)
+            pkcs11ID = Array(id)
         }
     }
 

@@ -1,0 +1,61 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Requests that are sent once: writes, and the end of a session."""
+
+import os
+import time
+
+import pytest
+
+import cryptoki as ck
+from module_host import SECRET
+from platforms.libraries import OLD_LIBCURLS, with_libcurl
+
+CREATE, LOGIN, END = "POST /crypto/v1/keys", "POST /sys/v1/session/auth", "POST /sys/v1/session/terminate"
+
+
+@pytest.fixture(params=[None, *(pytest.param(version, marks=pytest.mark.slow) for version in OLD_LIBCURLS)])
+def writer(request, host):
+    return host(variables=with_libcurl(request.param) if request.param else {})
+
+
+@pytest.mark.parametrize("end", ["close", "reset"])
+def test_a_lost_response_creates_one_key(writer, server, end):
+    label = os.urandom(6).hex()
+    server.spoil(lambda exchange: (exchange.kms_answer(), getattr(exchange, end)()), CREATE, times=1)
+    assert writer.find(label=label) == []
+    with pytest.raises(ck.Refused, match="CKR_DEVICE_ERROR"):
+        writer.generate(label=label)
+    assert server.count(CREATE) == 1
+    writer.logout()
+    writer.login(pin=writer.pin)
+    assert len(writer.find(label=label, kind=SECRET)) == 1
+
+
+def test_a_closed_connection_fails_no_write(writer, server):
+    server.drop_connections()
+    assert writer.generate(label=os.urandom(6).hex())
+
+
+def test_only_a_connection_that_has_just_answered_gets_a_write(host, server):
+    """A firewall can forget an idle one without a word."""
+    writer = host()
+    writer.find(label="missing")
+    kept = set(server.connections)
+    writer.generate(label=os.urandom(6).hex())
+    assert set(server.connections) == kept
+    time.sleep(1.1)
+    writer.generate(label=os.urandom(6).hex())
+    assert set(server.connections) - kept
+
+
+@pytest.mark.parametrize("fault", [None, "close", "wait"])
+def test_the_next_session_follows_an_unread_logout(writer, server, fault):
+    writer.find(label="missing")
+    kept = set(server.connections)
+    if fault:
+        server.spoil(lambda exchange: getattr(exchange, fault)(), END)
+    writer.logout()
+    writer.login(pin=writer.pin)
+    assert [request.route for request in server.requests[-2:]] == [END, LOGIN]
+    assert (set(server.connections) == kept) == (fault is None)
+    server.heal()
