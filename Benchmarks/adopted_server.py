@@ -66,5 +66,6 @@ class AdoptedServer(ExitStack):
             pid {self.folder}/pid; error_log stderr; events {{}}
             http {{
                 access_log off; server_names_hash_max_size 8192; server_names_hash_bucket_size 128;
+                server {{ listen 127.0.0.1:{self.pebble.challenge_port}; }}
                 {os.linesep.join(blocks)}
             }}""")

@@ -53,7 +53,7 @@ def make_keys(kms: Kmsd, count: int, request: Callable[[int], dict[str, object]]
 
 
 def make_certified_keys(kms: Kmsd, count: int) -> None:
-    """Adds objects with default IDs until there are so many. Of ten, one is an imported key, and one its certificate."""
+    """Adds objects with default IDs until there are so many. Of ten, two are an imported key and its certificate."""
     ca, keys = make_ca(), {number: make_key() for number in range(count // 10)}
 
     def request(number: int) -> dict[str, object]:

@@ -1187,7 +1187,7 @@ paths:
       parameters:
         - { name: name, in: query, schema: { type: string } }
         - { name: pkcs11_label, in: query, schema: { type: string }, description: Matches the metadata pkcs11-label (literal or percent-encoded) or pkcs11-public-label. Objects without pkcs11-label match by name. }
-        - { name: pkcs11_id, in: query, schema: { type: string }, description: "base64 of CKA_ID, which defaults to the SHA-1 of the public key" }
+        - { name: pkcs11_id, in: query, schema: { type: string }, description: "base64 of CKA_ID, which defaults to the SHA-1 of the public key. The response header pkcs11-default-ids confirms that (kmsd only)." }
         - { name: obj_type, in: query, schema: { $ref: '#/components/schemas/ObjectType' } }
         - { name: group_id, in: query, schema: { $ref: '#/components/schemas/Id' } }
         - { name: creator, in: query, schema: { $ref: '#/components/schemas/Id' } }

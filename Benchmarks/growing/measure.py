@@ -126,7 +126,8 @@ LINEAR = Exponent(1.3)
 class Measure:
     what: str
     of: str
-    """What grows: `keys`, `listed keys`, `exportable keys`, `records`, `sites`, `entries`, `reported sites` or `objects`."""
+    """What grows: `keys`, `listed keys`, `exportable keys`, `records`, `sites`, `entries`, `reported sites` or
+    `objects`."""
     work: Callable[[Stage], float]
     unit: str = " s"
     target: Exponent | Ratio | None = None

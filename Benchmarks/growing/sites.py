@@ -20,9 +20,9 @@ def status_duration(stage: Stage) -> float:
 def distant_handshakes(stage: Stage) -> float:
     """A larger server than 100 sites gets only a sample."""
     stage.relay.latency = 0.02
-    unknown = stage.web.status("--json").count("no handshake was made")
+    is_incomplete = "no handshake was made" in stage.web.status("--json")
     stage.relay.latency = 0
-    return unknown
+    return int(is_incomplete)
 
 
 def sync_requests(stage: Stage) -> float:
@@ -42,5 +42,5 @@ MEASURES = [
     Measure("`nginx sync`, unchanged", "sites", duration("sync")),
     Measure("`nginx status`", "sites", duration("status"), target=LINEAR),
     Measure("`kmsctl status`", "sites", status_duration, target=LINEAR),
-    Measure("`kmsctl status` at 20 ms: sites without a handshake", "sites", distant_handshakes, unit=""),
+    Measure("`kmsctl status` at 20 ms: 1 if a site got no handshake", "sites", distant_handshakes, unit=""),
 ]

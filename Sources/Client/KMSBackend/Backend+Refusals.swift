@@ -11,6 +11,8 @@ extension Backend {
 
     package var takesUserNames: Bool { false }
 
+    package var findsDefaultIDs: Bool { false }
+
     package func checkForm(of credential: Secret) throws(BackendError) {}
 
     package var loginReport: LoginReport? { nil }

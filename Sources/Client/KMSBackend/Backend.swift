@@ -20,6 +20,9 @@ package protocol Backend: AnyObject, Sendable {
     /// A credential is `name:secret`, so that users may give the two apart.
     var takesUserNames: Bool { get }
 
+    /// Whether the last search for an ID has also covered the IDs that follow from public keys.
+    var findsDefaultIDs: Bool { get }
+
     /// Fails if the KMS cannot accept a credential of this form. It sends no request, and `authenticate` includes it.
     func checkForm(of credential: Secret) throws(BackendError)
 

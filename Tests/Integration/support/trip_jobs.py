@@ -121,7 +121,7 @@ def generate_pairs(session: ck.Session) -> Iterator[None]:
 
 
 def create_and_delete(session: ck.Session) -> Iterator[None]:
-    """In Fortanix's API, these are four writes, and a read before the private key is deleted."""
+    """In Fortanix's API, these are four writes, and a read before each deletion."""
     yield
     public, private = _pair(session)
     session.destroy(private)
@@ -175,7 +175,7 @@ def unwrap_and_encrypt(session: ck.Session) -> Iterator[None]:
 # Each job with the trips that it may take with kmsd. The last needs `session_keys = "local"`.
 CALLS: dict[str, tuple[Job, int]] = {
     "four key generations": (generate_pairs, 5),
-    "a key pair created and deleted": (create_and_delete, 5),
+    "a key pair created and deleted": (create_and_delete, 6),
     "GCM decryption of 1 MiB in parts": (open_gcm, 6),
     "32 bytes with CBC and back": (partial(update_and_final, ck.CKM_AES_CBC_PAD), 2),
     "32 bytes with CTR and back": (partial(update_and_final, ck.CKM_AES_CTR), 2),

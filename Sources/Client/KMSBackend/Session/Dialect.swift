@@ -22,8 +22,8 @@ package protocol Dialect: Sendable {
     /// - Returns: false when the KMS has ended it, or is about to.
     func renew(_ token: SessionToken, on session: KMSSession, deadline: Deadline) throws(BackendError) -> Bool
 
-    /// Ends a session.
-    func end(_ token: SessionToken, on session: KMSSession, deadline: Deadline) throws(BackendError)
+    /// Ends a session. Without `waits`, it may return before the KMS has confirmed that.
+    func end(_ token: SessionToken, on session: KMSSession, waits: Bool, deadline: Deadline) throws(BackendError)
 
     /// Whether the KMS no longer knows the token, or never did.
     func isSessionLost(_ response: HTTPResponse) -> Bool

@@ -76,7 +76,7 @@ package final class KMSSession: Sendable {
 
     /// Ends the session at the KMS, if no other process uses it, and forgets credential and token.
     package func signOut(deadline: Deadline) {
-        end(deadline: deadline)
+        end(waits: true, deadline: deadline)
         state.withLock { state in
             state.token = nil
             state.credential = nil
@@ -85,7 +85,7 @@ package final class KMSSession: Sendable {
     }
 
     /// Ends the session at the KMS, if no other process uses it. The next request logs in again.
-    package func end(deadline: Deadline) {
+    package func end(waits: Bool = false, deadline: Deadline) {
         endNodeSessions(deadline: deadline)
         guard !isAway.load(ordering: .relaxed), !deadline.isOver else { return }
         let token = state.withLock { state -> SessionToken? in
@@ -93,7 +93,7 @@ package final class KMSSession: Sendable {
             state.token = nil
             return token
         }
-        if let token { terminate(token, deadline: deadline) }
+        if let token { terminate(token, waits: waits, deadline: deadline) }
     }
 
     /// Sends `request` with the token, and to other nodes if the first one refuses the login or lacks the key.
@@ -191,10 +191,11 @@ package final class KMSSession: Sendable {
     }
 
     /// No answer is no error: the session ends by itself, some time later.
-    private func terminate(_ token: SessionToken, deadline: Deadline) {
+    private func terminate(_ token: SessionToken, waits: Bool = true, deadline: Deadline) {
         do throws(BackendError) {
             try dialect.end(
-                token, on: self, deadline: deadline.limited(toMilliseconds: KMSSession.farewellMilliseconds))
+                token, on: self, waits: waits,
+                deadline: deadline.limited(toMilliseconds: KMSSession.farewellMilliseconds))
         } catch {
             Log.info("the KMS session was not terminated and will expire by itself: \(error.message)")
         }

@@ -88,7 +88,7 @@ extension OAuthDialect {
 
     func renew(_ token: SessionToken, on session: KMSSession, deadline: Deadline) -> Bool { false }
 
-    func end(_ token: SessionToken, on session: KMSSession, deadline: Deadline) {}
+    func end(_ token: SessionToken, on session: KMSSession, waits: Bool, deadline: Deadline) {}
 
     func isSessionLost(_ response: HTTPResponse) -> Bool { response.status == 401 }
 }

@@ -5,6 +5,7 @@ package import KMSTransport
 /// Fortanix DSM's REST API, with an app's API key as credential.
 package final class FortanixDSM: Backend {
     let session: KMSSession
+    let hasDefaultIDs: Locked<Bool> = Locked(false)
 
     /// Of the app that logs in with a client certificate.
     private let appID: String?
@@ -28,6 +29,8 @@ package final class FortanixDSM: Backend {
 
     /// The UUID of the app that the session belongs to, after a successful `authenticate`.
     package var entityID: String? { session.owner }
+
+    package var findsDefaultIDs: Bool { hasDefaultIDs.withLock { $0 } }
 
     package var loginReport: LoginReport? { session.loginReport }
 

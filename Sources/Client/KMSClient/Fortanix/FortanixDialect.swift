@@ -45,10 +45,10 @@ struct FortanixDialect: Dialect {
         return true
     }
 
-    func end(_ token: SessionToken, on session: KMSSession, deadline: Deadline) throws(BackendError) {
+    func end(_ token: SessionToken, on session: KMSSession, waits: Bool, deadline: Deadline) throws(BackendError) {
         var request = HTTPRequest(.post, "/sys/v1/session/terminate")
         request.authorization = token.authorization
-        request.needsResponse = false
+        request.needsResponse = waits
         _ = try session.send(request, deadline: deadline)
     }
 

@@ -73,10 +73,12 @@ extension FortanixDSM {
         if filter.isEmpty, page == nil { path += "&with_metadata=true" }
         if let page { path += "&start=" + PercentCoding.encode(page.text.utf8) }
         var request = HTTPRequest(.get, path)
+        if filter.hasPrefix("&pkcs11_id=") { request.wantedHeader = PKCS11Metadata.defaultIDsHeader }
         let isSearch = !filter.isEmpty && page == nil
         let response = try session.perform(&request, doing: "list keys", deadline: deadline) {
             isSearch && FortanixKeyList.isEmpty($0)
         }
+        if request.wantedHeader != nil { hasDefaultIDs.withLock { [response] in $0 = response.wantedHeader != nil } }
         let list = try WireJSON.decode(FortanixKeyList.self, response, doing: "list keys")
         let entries = list.entries
         // The last ID is the next cursor. If it does not advance, the listing never ends.

@@ -33,7 +33,7 @@ struct OpenBaoDialect: Dialect {
 
     /// Who gave us a token goes on with it. This waits for the response, because OpenBao cancels the request of a client
     /// that has left.
-    func end(_ token: SessionToken, on session: KMSSession, deadline: Deadline) throws(BackendError) {
+    func end(_ token: SessionToken, on session: KMSSession, waits: Bool, deadline: Deadline) throws(BackendError) {
         guard way != .token, way != .agent else { return }
         var request = HTTPRequest(.post, path.ownToken("revoke"))
         request.authorization = token.authorization

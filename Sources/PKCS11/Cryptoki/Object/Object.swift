@@ -59,8 +59,6 @@ package final class Object: Sendable {
         var lastSeconds: Int64?
         /// As `KeyDescription.decryptionPaddings`.
         var decryptionPaddings: [PaddingRule]?
-        /// The KMS has no private key for it, and never gets one.
-        var isPublicOnly: Bool = false
         /// The private key of an RSA public key; nil if the token has only the public key.
         var privateHalf: CK_OBJECT_HANDLE?
     }

@@ -221,8 +221,12 @@ final class ObjectStore: Sendable {
 
     private func refresh(_ scope: SearchScope) throws(BackendError) {
         try ask(scope)
-        guard case .id = scope, !hasVersionIDs, !directory.withLock({ $0.has(scope) }) else { return }
-        // Except with kmsd, IDs that follow from public keys are found in a list of everything only.
+        guard case .id(_, let objectClass) = scope, !hasVersionIDs, !directory.withLock({ $0.has(scope) }) else {
+            return
+        }
+        // pkcs11-tool looks for a private key before it takes a secret key, which has no default ID.
+        if objectClass == CKO_SECRET_KEY || (objectClass == CKO_PRIVATE_KEY && backend.findsDefaultIDs) { return }
+        // Any other ID may be in a list of everything only.
         if !directory.withLock({ $0.answers(scope, rules, now: now()) }) { try ask(.everything) }
     }
 

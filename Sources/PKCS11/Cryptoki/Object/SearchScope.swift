@@ -52,10 +52,7 @@ enum SearchScope: Hashable, Sendable {
         return object.hasID(id) && (wanted == CKO_CERTIFICATE || object.objectClass != CKO_CERTIFICATE)
     }
 
-    /// True if that answer would contain `object`, were it still there. Only kmsd matches the IDs that are computed from
-    /// public keys.
-    func wouldList(_ object: Object) -> Bool {
-        guard case .id = self else { return covers(object) }
-        return object.hasStoredID && mayList(object)
-    }
+    /// Whether an answer without `object` puts it in doubt. A KMS may not match the IDs that are computed from public keys,
+    /// so only the wanted class goes, which a listing then brings back.
+    func wouldList(_ object: Object) -> Bool { covers(object) || (object.hasStoredID && mayList(object)) }
 }

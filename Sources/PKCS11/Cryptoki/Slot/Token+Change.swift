@@ -93,10 +93,11 @@ extension Token {
     ) throws(BackendError) {
         let key = object.keyID
         let isPair = object.objectClass == CKO_PRIVATE_KEY || object.objectClass == CKO_PUBLIC_KEY
-        guard isPair, object.key?.isPublicOnly != true else {
+        guard isPair else {
             try backend.delete(key, deadline: deadline)
             return store.remove(key)
         }
+        // Never from the cache: `kmsctl key restore` may have brought the private key back.
         let description = try backend.describe(key, deadline: deadline)
         let isPublicGone =
             description.attributes[KeyPairObjects.hiddenPublicKey] != nil

@@ -161,15 +161,18 @@ def test_the_manuals_data_key(own, token, tmp_path):
     own.import_key("AES:32", os.urandom(32), "02")
     data = os.urandom(100_000)
     (tmp_path / "data").write_bytes(data)
-    script = code_block("mechanisms.md", "data.key").replace("/usr/lib/kms-pkcs11/kms_pkcs11.so", str(token.module))
+    encrypt, decrypt = (code_block("mechanisms.md", word) for word in ("--symmetric", "data.plain"))
+    # A second encryption must not replace the key of the first.
+    script = (2 * encrypt + decrypt).replace("/usr/lib/kms-pkcs11/kms_pkcs11.so", str(token.module))
     env = token.env | {"FORTANIX_API_KEY": token.pin, "GNUPGHOME": str(tmp_path)}
-    assert run("bash", "-euo", "pipefail", "-c", script, env=env, cwd=tmp_path).stdout == data
+    run("bash", "-c", script, env=env, cwd=tmp_path)
     run("gpgconf", "--kill", "all", env=env)
+    assert (tmp_path / "data.plain").read_bytes() == data
 
 
 def test_a_listing_without_the_permission_to_export(own, kms, token):
     """The size query of a readable key succeeds without a request, and the read then fails."""
-    own("--keygen", "--key-type", "AES:32", "--label", "readable", "--extractable")
+    own("--login", "--pin", token.pin, "--keygen", "--key-type", "AES:32", "--label", "readable", "--extractable")
     (app,) = [app for app in kms.json("app", "list") if app["app_id"] in base64.b64decode(token.pin).decode()]
     kms.run_kmsctl("app", "update", app["name"], "--group", f"{app['name']}=ENCRYPT")
-    assert b"readable" in own("--list-objects").stdout
+    assert b"readable" in own("--login", "--pin", token.pin, "--list-objects").stdout

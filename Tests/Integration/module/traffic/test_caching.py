@@ -67,6 +67,22 @@ def test_an_id_that_follows_from_the_public_key(host, server, site):
     assert ["pkcs11_id=" in request.path for request in server.requests if request.route == LIST][asked:] == [True] * 2
 
 
+def test_a_missing_id_of_a_key_needs_no_listing(host, server):
+    one = host()
+    assert [one.find(kind=kind, id="abcd") for kind in (PRIVATE, SECRET)] == [[], []]
+    assert all("pkcs11_id=" in request.path for request in server.requests if request.route == LIST)
+
+
+def test_a_default_id_is_forgotten_with_its_key(host, site):
+    site.make("short-lived")
+    one = host(cache_ttl=LONG)
+    computed = one.attributes(key=one.find(label="short-lived", kind=PRIVATE)[0])[1]
+    site.delete("short-lived")
+    one.logout()
+    one.login(pin=site.pin)
+    assert one.find(kind=PRIVATE, id=computed) == []
+
+
 def test_an_id_that_the_kms_cannot_search_for(host, server, site):
     """DSM knows only stored IDs, so everything is listed: once."""
     first = host()

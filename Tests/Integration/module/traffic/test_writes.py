@@ -7,7 +7,7 @@ import time
 import pytest
 
 import cryptoki as ck
-from module_host import SECRET
+from module_host import PRIVATE, SECRET
 from platforms.libraries import OLD_LIBCURLS, with_libcurl
 
 CREATE, LOGIN, END = "POST /crypto/v1/keys", "POST /sys/v1/session/auth", "POST /sys/v1/session/terminate"
@@ -49,13 +49,25 @@ def test_only_a_connection_that_has_just_answered_gets_a_write(host, server):
 
 
 @pytest.mark.parametrize("fault", [None, "close", "wait"])
-def test_the_next_session_follows_an_unread_logout(writer, server, fault):
+def test_the_next_session_follows_an_unconfirmed_end(writer, server, fault):
     writer.find(label="missing")
     kept = set(server.connections)
     if fault:
         server.spoil(lambda exchange: getattr(exchange, fault)(), END)
-    writer.logout()
+    writer.close()
+    writer.open()
     writer.login(pin=writer.pin)
-    assert [request.route for request in server.requests[-2:]] == [END, LOGIN]
+    writer.find(label="missing too")
+    assert [request.route for request in server.requests if "session" in request.route] == [LOGIN, END, LOGIN]
     assert (set(server.connections) == kept) == (fault is None)
     server.heal()
+
+
+def test_the_public_key_takes_no_restored_private_key_along(host, site):
+    writer, label = host(), os.urandom(6).hex()
+    public, private = writer.generate_pair(label=label)
+    writer.destroy(key=private)
+    site.kms.run_kmsctl("key", "restore", label)
+    writer.destroy(key=public)
+    other = host()
+    assert other.sign(key=other.find(label=label, kind=PRIVATE)[0])

@@ -10,6 +10,7 @@ import threading
 from collections.abc import Callable
 from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler
+from urllib.parse import quote, unquote
 
 from processes import free_port, run
 from services.dsm_api import Violation, published_api
@@ -147,7 +148,7 @@ class _Connection(BaseHTTPRequestHandler):
             body = json.dumps(json.loads(body) | {"user_password": CHOSEN_PASSWORD}).encode()
         if label == "POST /sys/v1/plugins/*" and re.search(rb'"subject_key":\s*\{', body):
             raise Violation("Fortanix's plugin x509-ca takes only a name as subject_key")
-        status, kind, content = self.forward(self.path, body)
+        status, kind, content = self.forward(re.sub(r"\bpkcs11_id=([^&]*)", stored_id_filter, self.path), body)
         is_kept = label == "GET /sys/v1/version" and self.server.reveals_kmsd
         if status >= 300 or not content or is_kept:
             return status, kind, content
@@ -194,6 +195,12 @@ class _Connection(BaseHTTPRequestHandler):
 
     def log_message(self, *_):
         pass
+
+
+def stored_id_filter(found: re.Match) -> str:
+    """Only kmsd finds a key by its default ID."""
+    stored = quote(base64.urlsafe_b64decode(unquote(found[1]) + "=="), safe="")
+    return "custom_metadata.pkcs11-id=" + quote(stored, safe="")
 
 
 def in_dsm_form(label: str, value):

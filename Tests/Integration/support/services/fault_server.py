@@ -127,7 +127,8 @@ class Handler(BaseHTTPRequestHandler):
             headers["Authorization"] = request.authorization
         self.upstream.request(request.method, request.path, body or None, headers)
         response = self.upstream.getresponse()
-        kept = {name: response.headers[name] for name in ("Content-Type", "Retry-After") if name in response.headers}
+        names = ("Content-Type", "Retry-After", "pkcs11-default-ids")
+        kept = {name: response.headers[name] for name in names if name in response.headers}
         return Answer(response.status, kept, response.read())
 
     def hang_up(self):

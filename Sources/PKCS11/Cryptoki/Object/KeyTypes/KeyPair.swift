@@ -37,7 +37,7 @@ enum KeyPairObjects {
             keyType: type, type: source.description.type, bits: kind.bits, curve: kind.curve,
             isEnabled: source.description.isEnabled, state: source.description.state,
             binding: source.description.binding, lastSeconds: source.description.lastSeconds,
-            decryptionPaddings: source.description.decryptionPaddings, isPublicOnly: source.description.isPublicOnly)
+            decryptionPaddings: source.description.decryptionPaddings)
 
         var objects: [Object] = []
         if source.description.attributes[hiddenPublicKey] == nil || source.description.isPublicOnly {

@@ -1,4 +1,5 @@
 internal import FortanixAPI
+internal import HTTPTypes
 internal import Hummingbird
 internal import KMSStore
 
@@ -55,7 +56,7 @@ struct KeyController {
             let counts = try await core.pool.read { db in try KeyStore.count(query, in: db) }
             frame = try .page(SobjectPage.Metadata(totalCount: counts.total, filteredCount: counts.filtered))
         }
-        return try await .list(from: query, in: frame) { query in
+        var response = try await Response.list(from: query, in: frame) { query in
             try await core.pool.read { db in
                 var part = ListPart<KeyQuery>()
                 try KeyStore.forEach(query, in: db) { object in
@@ -66,6 +67,10 @@ struct KeyController {
                 return part
             }
         }
+        if query.pkcs11ID != nil, let name = HTTPField.Name(PKCS11Metadata.defaultIDsHeader) {
+            response.headers[name] = "1"
+        }
+        return response
     }
 
     private func update(_ body: KeyChange.Body, _ context: KMSContext, _ principal: Principal) async throws -> Response
