@@ -2,6 +2,8 @@ internal import KMSConfiguration
 internal import KMSTransport
 
 /// Chooses the endpoints of KMS and STS as AWS's tools do.
+///
+/// Where botocore would use an endpoint or credentials that the module cannot, the module fails rather than use others.
 struct AWSEndpoints {
     private let region: String
     private let profile: AWSProfile

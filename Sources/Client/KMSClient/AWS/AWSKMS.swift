@@ -25,7 +25,7 @@ package final class AWSKMS: Backend {
     let showsTags: Bool
     /// The setting `key_group`.
     let keyGroup: String?
-    /// The `KeyId` that the login describes.
+    /// The `KeyId` that the login describes. With a PIN, libp11 logs in a second time, which doubles these requests.
     private let loginKey: String
 
     /// - Parameter keys: the slot's setting `keys`.

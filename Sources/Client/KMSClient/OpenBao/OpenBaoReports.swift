@@ -40,7 +40,7 @@ extension OpenBaoTransit: ReportStore {
         return answer?.data.policies ?? []
     }
 
-    /// Raft stores at most 1 MiB in an entry, and escaping adds to the text.
+    /// Raft stores at most 1 MiB in an entry, and escaping adds to the text. This is about 2,500 sites.
     package var maxReportBytes: Int { 786_432 }
 
     package func enableReports(for new: RoleHolder, deadline: Deadline) throws(BackendError) {

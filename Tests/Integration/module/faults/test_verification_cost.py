@@ -1,4 +1,4 @@
-"""What `verify_signatures` costs, per kind of key; the table in configuration.md comes from here (`make soak TEST=verification-cost`)."""
+"""What `verify_signatures` costs, per kind of key (`make soak TEST=verification-cost`)."""
 
 import json
 import sys
