@@ -20,6 +20,32 @@ info:
       suspends the app's vote.
     - Responses carry `Cache-Control: no-store`.
     - GET endpoints also support HEAD.
+    - Lists are sorted by ID, or by name in UTF-8 byte order. Paginate with `start`, because `offset` gets slower with
+      each page.
+    - Object names are unique within an account, so an object that you cannot see can have taken a name. In all other
+      requests, objects outside your groups appear not to exist.
+    - A public key, certificate, secret or opaque object that is imported without `key_ops` is exportable. Disabled and
+      Compromised keys cannot be exported or wrapped. `activation_date` and `deactivation_date` are enforced.
+    - Multi-part operations expire after 10 idle minutes. With GCM, they are limited to 8 MiB.
+    - An app's `credential.certificate` pins one client certificate. `credential.trustedca` accepts any certificate that
+      the given CA has issued directly, with a matching subject or alternative name. A session is valid only as long as
+      the credential that opened it.
+    - A search of the audit log times out with 503 after 10 seconds.
+    - Usage statistics omit object creation and denied requests. Hourly counts are kept for 92 days, and daily counts
+      for ever.
+
+    | key type | operations |
+    |---|---|
+    | RSA, 2048 to 4096 bits | PKCS #1 v1.5, PSS, OAEP and raw decryption, subject to the key's padding policies |
+    | P-224, P-256, P-384, P-521, secp256k1 | ECDSA, key agreement |
+    | Ed25519, Ed448, ML-DSA | signatures |
+    | X25519, X448 | key agreement |
+    | AES | ECB, CBC, CBCNOPAD, CTR, GCM, KW, KWP, CMAC, derive |
+    | DES3 | ECB, CBC, CBCNOPAD, CMAC, derive |
+    | HMAC | MAC, derive |
+    | SECRET, OPAQUE, CERTIFICATE | import, export; derive (SECRET); verify, encrypt (CERTIFICATE) |
+
+    kmsd's CA can attest RSA, P-256, P-384, P-521 and Ed25519 keys.
   license: { name: Apache-2.0, url: 'https://www.apache.org/licenses/LICENSE-2.0' }
 servers:
   - url: https://localhost:8443

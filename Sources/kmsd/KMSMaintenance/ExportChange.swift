@@ -7,6 +7,8 @@ package import KMSStore
 /// It is one transaction, and needs no message to a running server: the server reads a key from the database for each
 /// export, and continues the audit chain from any authentic head. It needs no approval, because the master key decrypts
 /// all keys anyway.
+///
+/// The server's writes wait for the transaction, as do signatures with `audit.flush`, and they fail after 5 seconds.
 package struct ExportChange: Sendable {
     package var directory: DataDirectory
     package var masterKey: MasterKeySource

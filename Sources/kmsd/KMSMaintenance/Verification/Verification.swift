@@ -6,7 +6,14 @@ package import KMSStore
 
 /// `kmsd verify`: whether everything in the database is whole, belongs together and opens under the master key.
 ///
-/// It reads one snapshot, so a server may go on with its work meanwhile.
+/// It reads one snapshot, so a server may go on with its work meanwhile. It detects:
+/// - corruption of the file, its schema, or references between rows
+/// - encrypted values that fail to decrypt, or do not match their recorded type, size or public key
+/// - a changed, missing or replayed row of a key, app, user, group or approval
+/// - app secrets that do not match their stored hash
+/// - modified, deleted, inserted or reordered audit records, also in archives and among the management copies
+/// - usage statistics that disagree with the audit log
+/// - a database that lacks its latest changes
 package struct Verification {
     package struct Result: Sendable {
         package var objects = 0
