@@ -54,7 +54,8 @@ package struct AlarmRule: Codable, Equatable {
     var failures: [String: Failure] = [:]
     var belief: Belief = .allIsWell
 
-    /// The last message has said "recovered", and the cause can be another one.
+    /// How many returns of a failure that hurts clients are announced at once. The last message has said "recovered",
+    /// and the cause can be another one.
     private static var announcedReturns: Int { 3 }
 
     package init() {}

@@ -10,6 +10,8 @@ import KMSTransport
 import OpenSSLCrypto
 
 /// What a CA says without an account: its time, and its renewal information (ARI, RFC 9773).
+///
+/// An order does not name the certificate that it replaces, so the CA does not exempt it from its rate limits.
 package struct RenewalAdvice {
     /// By how many seconds the CA's clock is ahead of this machine's.
     package var clockOffset: Int64?
