@@ -151,7 +151,8 @@ static EVP_PKEY *generate_key(ENGINE *engine, const char *key_id, UI_METHOD *met
 
 /*
  * In some releases, ENGINE_load_private_key converts a key into a legacy key, which fails or crashes for a key in a KMS
- * (openssl#22945). Distributions backport the fix, so this tries it with a throwaway key.
+ * (openssl#22945: 3.0.12, 3.0.13, 3.1.4, 3.1.5, 3.2.0 and 3.2.1). Distributions backport the fix, so this tries it with
+ * a throwaway key.
  */
 static int converts_keys(void) {
     static _Atomic int is_safe;

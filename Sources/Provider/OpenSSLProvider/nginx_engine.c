@@ -174,6 +174,10 @@ static int selects_token(const char *uri) {
     return selects;
 }
 
+/*
+ * A URI with a KMS's credential is ours. One that names a token goes to the engine that has the token. One with only a
+ * PIN is libp11's, unless one of our slots takes a PIN of that form. With neither, we try first, and then libp11.
+ */
 static EVP_PKEY *choose_and_load(const struct request *request) {
     const struct uri_pin *pin = &request->pin;
     if (pin->kind == URI_WITHOUT_PIN) {

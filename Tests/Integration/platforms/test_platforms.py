@@ -100,7 +100,7 @@ def test_the_permanent_setup(web, tmp_path):
     steps = examples(MODULE_PAGE, "Make it permanent")
     if not web.system.has_engines:
         steps[-2:-2] = examples(MODULE_PAGE, "Without engines")
-    web(code_block(MODULE_PAGE.name, "1i include"))
+    web(f"sed -i '1i {inline_code(MODULE_PAGE.name, 'include /usr/lib')}' /etc/nginx/nginx.conf")
     web.server.do(steps)
     doctor = web("kmsctl doctor")
     assert "Build from source" in doctor and "apt " not in doctor

@@ -7,6 +7,7 @@ import KMSSupport
 package struct HostObjects {
     var host: String
     package var key: String
+    /// A CERTIFICATE object, or an OPAQUE or SECRET object that contains a chain.
     package var certificate: String
     /// Objects with the certificates between the host's own and the root, in this order.
     package var chain: [String]

@@ -68,6 +68,7 @@ package final class StoredSource: EntrySource {
         guard certificate.isOf(publicKey: Array(publicKey)) else { throw CommandFailure.keyMismatch }
         try certificate.check(host: host)
         if let held, held.certificate.isSame(as: certificate) { return .keep }
+        // A standby may be outdated, so its certificate must not replace one that expires later.
         if let held, client.isAtFallbackNode, held.certificate.remaining > certificate.remaining { return .keep }
         try client.checkExportable(key, names.key)
         return .replace { [self] in

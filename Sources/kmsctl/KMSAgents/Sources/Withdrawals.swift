@@ -45,6 +45,7 @@ struct Withdrawals {
         switch cause {
         case .ended(let name): return used[host]?[name] != nil
         case .unseen(let name):
+            // A standby may be older than the object.
             guard !client.isAtFallbackNode, let group = used[host]?[name] else { return false }
             return (try? client.sees(group: group)) ?? false
         default: return false
