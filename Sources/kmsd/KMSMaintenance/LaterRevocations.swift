@@ -8,6 +8,8 @@ struct LaterRevocations {
     private(set) var entries: [Revocations.Entry] = []
     /// What could not be read, so that a revocation may be missing.
     private(set) var gaps: [String] = []
+    /// Whether the entries include those of the directory's own database.
+    private(set) var hasReadData: Bool = false
 
     init(of directory: DataDirectory, backup: String, _ revocations: Revocations) {
         for folder in Set([directory.backups.path, Path.parent(of: backup)].map { Path.resolved($0) ?? $0 }) {
@@ -29,6 +31,7 @@ struct LaterRevocations {
                 let database = try KMSDatabase.openWithoutTrace(earlier.databaseFile)
                 defer { try? database.close() }
                 entries += try database.read { db in try Revocations.lines(in: db) }.compactMap(revocations.entry)
+                if earlier.path == directory.path { hasReadData = true }
             } catch {
                 // The file beside the backups has the same entries.
                 if entries.isEmpty { gaps.append("\(earlier.databaseFile) is damaged") }

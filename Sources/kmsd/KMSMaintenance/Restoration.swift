@@ -17,6 +17,7 @@ package struct Restoration: Sendable {
     package var replaces: Bool = false
     package var replaysRevocations: Bool = true
     package var acceptsUnauthenticated: Bool = false
+    package var acceptsMissingRevocations: Bool = false
     /// Stops the server of the replaced data, once the backup has been verified.
     package var stopServer: @Sendable () throws -> Void = {}
     /// Makes this a test for that KMS, which gets no key file and no revocation.
@@ -203,6 +204,7 @@ package struct Restoration: Sendable {
             time: manifest.time, verification: verification, isAuthenticated: code != nil,
             masterKey: masterKeys.ofBackup)
         if tested == nil {
+            try requireRevocations(store)
             result.masterKeyFile = try masterKeys.install(for: directory)
             try freeze()
             try catchUp(store, masterKeys, from: Timestamp(iso8601: manifest.time) ?? .never, &result)
@@ -221,6 +223,16 @@ package struct Restoration: Sendable {
         }
         if let file = result.masterKeyFile { try KeyFolder.link(temporary, to: file) }
         return result
+    }
+
+    /// The replaced data has all revocations, so with it a damaged file is harmless.
+    private func requireRevocations(_ store: DataStore) throws {
+        guard replaysRevocations, !acceptsMissingRevocations else { return }
+        let later = LaterRevocations(of: directory, backup: file, store.keys.revocations)
+        guard let gap = later.gaps.first, !later.hasReadData else { return }
+        throw StartError(
+            "a revocation may be missing (\(gap)), so nothing was restored. Use another copy of that file, or add "
+                + "--accept-missing-revocations, and then revoke again what you revoked after the backup", .data)
     }
 
     /// Repeats the later rotations of the master key, and the later revocations.

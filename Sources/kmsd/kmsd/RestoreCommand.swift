@@ -25,6 +25,9 @@ struct RestoreCommand: ParsableCommand {
     @Flag(help: "Only list the later revocations, such as an attacker's. Everything that they revoked works again.")
     var ignoreRevocations: Bool = false
 
+    @Flag(help: "Go on although the record of the later revocations is damaged.")
+    var acceptMissingRevocations: Bool = false
+
     @Flag(help: "Accept a backup of release 0.2.0 or earlier, in which edited permissions cannot be detected.")
     var unauthenticated: Bool = false
 
@@ -43,6 +46,7 @@ struct RestoreCommand: ParsableCommand {
         restoration.retentionProblem = { Settings.retentionProblem(in: $0) }
         restoration.replaces = replace
         restoration.replaysRevocations = !ignoreRevocations
+        restoration.acceptsMissingRevocations = acceptMissingRevocations
         restoration.acceptsUnauthenticated = unauthenticated
         var summary = ""
         let isRunning = try PackagedService.around(directory) { service in

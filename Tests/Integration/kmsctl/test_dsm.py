@@ -232,12 +232,13 @@ def test_new_groups_of_both_kinds(at_dsm):
 
 
 @pytest.mark.parametrize("what, route", [("group", "groups"), ("app", "apps"), ("user", "users")])
-def test_a_list_ends_at_a_page_without_a_new_id(at_dsm, dsm, kms, what, route):
+def test_a_list_fails_at_a_page_without_a_new_id(at_dsm, dsm, kms, what, route):
     """The server ignores `start` and `offset`."""
     first = kms.user_session(kms.admin, kms.password).expect(200, "GET", f"/sys/v1/{route}").json()[0]
     page = [first | {f"{what}_id": f"id-{number}"} for number in range(1000)]
     dsm.rewrites[f"GET /sys/v1/{route}"] = lambda _: page
-    assert len(at_dsm.done(what, "list", "--json").json) == 1000
+    outcome = at_dsm(what, "list")
+    assert outcome.code != 0 and "repeats a page" in outcome.err
 
 
 @pytest.mark.parametrize(

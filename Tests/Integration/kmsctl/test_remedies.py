@@ -90,9 +90,12 @@ def test_the_line_for_a_further_name_keeps_the_present_ones(binaries, kmsctl, tm
 
 def test_two_keys_with_one_id(admin, kms, name):
     doctor = ("doctor", "--api-key-file", kms.api_key_file)
-    for key in (name, f"{name}-2"):
-        assert "same CKA_ID" not in admin(*doctor).all
-        admin.done("key", "generate", key, "--type=ec", "--id=0b0b", "--group", kms.group)
+    options = ("--type=ec", "--id=0b0b", "--group", kms.group)
+    admin.done("key", "generate", name, *options)
+    assert f"{name} has the same --id" in admin("key", "generate", f"{name}-2", *options).err
+    assert "same CKA_ID" not in admin(*doctor).all
+    twin = {"obj_type": "EC", "elliptic_curve": "NistP256", "custom_metadata": {"pkcs11-id": "%0B%0B"}}
+    kms.ask("POST", "/crypto/v1/keys", twin | {"name": f"{name}-2", "group_id": kms.group_id})
     report = admin(*doctor).all
     admin.done("key", "delete", name, f"{name}-2", "--yes")
     assert re.search(f"same CKA_ID.*{name}, {name}-2", report)

@@ -187,7 +187,8 @@ def test_undo_refuses_a_revoked_certificate_and_keeps_the_chain(renewed):
     before, current = web.snapshot(), web.served()
     assert "is revoked" in web.adopt("--undo", code=1) and web.snapshot() == before
     original.write_bytes(valid)
-    output = web.adopt("--undo")
+    assert "add --accept-loss" in web.adopt("--undo", code=1) and web.served() == current
+    output = web.adopt("--undo", "--accept-loss")
     (kept,) = web.folder.glob("acme/kmsctl-renew/*.crt")
     assert "a rotation has replaced" in output and str(kept) in output
     assert x509.load_pem_x509_certificate(kept.read_bytes()) == current

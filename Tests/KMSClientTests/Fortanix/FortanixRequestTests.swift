@@ -186,6 +186,14 @@ struct FortanixRequestTests {
         try kms.expect(first(of: 2) + "\n$list&start=a -> 200 []", returns: ["web"]) { try backend.names() }
     }
 
+    @Test func aRepeatedPageFailsTheListing() {
+        let page = "[" + (100..<200).map { #"{"kid":"\#($0)","obj_type":"AES"}"# }.joined(separator: ",") + "]"
+        kms.expect(
+            "$list&with_metadata=true -> 200 \(page)\n$list&start=199 -> 200 \(page)", fails: .protocolViolation,
+            "pagination"
+        ) { try backend.names() }
+    }
+
     @Test func aDescriptionTellsExpiryAndWhetherTheKeyCanLeave() throws {
         func key(_ fields: String) throws -> KeyDescription {
             try kms.expect(#"$info {"kid":"k"} -> 200 {"kid":"k",$ec,\#(fields)}"#) { try backend.key(withID: "k") }

@@ -100,6 +100,18 @@ struct RestoredRevocationTests {
         }
     }
 
+    @Test func aDamagedRecordWithoutTheOldDataIsRefused() async throws {
+        try await Self.run { stage in
+            try await stage.change(.delete, "/sys/v1/apps/APP")
+            let folder = TestFile(stage.directory.backups.path)
+            let file = folder[try #require(folder.names.first { $0.hasPrefix("revocations-") })]
+            try file.write(String(decoding: #require(file.content), as: UTF8.self).replacing("app", with: "key").utf8)
+            stage.directory.files.remove()
+            let error = #expect(throws: StartError.self) { try stage.restore() }
+            #expect("\(String(describing: error))".contains("--accept-missing-revocations"))
+        }
+    }
+
     @Test("a start repeats them in an older copy of the data directory")
     func olderCopy() async throws {
         try await Self.run { stage in

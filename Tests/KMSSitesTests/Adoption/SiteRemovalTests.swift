@@ -17,6 +17,7 @@ struct SiteRemovalTests {
         try admin.write("key = " + admin.path("kms/a-test.pem"), to: "/etc/mail.conf")
         let removal = try admin.release(.removal, sites: ["a.test"])
         admin.expect(admin.text(of: removal), has: "Warning: /etc/mail.conf appears to use kms/a-test.pem.")
+        admin.expectRefusal("add --allow-used") { try admin.run(removal.refusingHazards(without: "--allow-used")) }
         admin.expect(try admin.run(removal), has: "The site's own files stay: a.key, a.crt.")
         #expect(admin.exists("a.key") && admin.exists("kms/b-test.pem") && !admin.exists("kms/a-test.pem"))
         #expect(try !admin.read("kms/sites.json").contains("a-test"))

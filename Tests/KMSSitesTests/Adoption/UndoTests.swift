@@ -92,13 +92,14 @@ struct UndoTests {
         #expect(admin.files == before)
     }
 
-    @Test func aReturnToAReplacedKeyIsAnnounced() throws {
+    @Test func aReturnToAReplacedKeyIsAnnouncedOrRefused() throws {
         let admin = try SimulatedOperator()
         let warning = "Warning: a.test returns to a key that a rotation has replaced."
         try admin.adopt()
         #expect(try !admin.text(of: admin.release()).contains(warning))
         try admin.rotate()
         admin.expect(try admin.text(of: admin.release()), has: warning)
+        admin.expectRefusal(warning) { try admin.run(admin.release().refusingHazards(without: "--accept-loss")) }
     }
 
     @Test func anEngineGetsNoCertificateOfAReplacedKey() throws {

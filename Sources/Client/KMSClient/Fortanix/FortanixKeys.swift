@@ -84,7 +84,11 @@ extension FortanixDSM {
         // The last ID is the next cursor. If it does not advance, the listing never ends.
         let bounds = [entries.first?.kid, entries.last?.kid].compactMap { $0?.lowercased() }
         if let page, bounds.contains(where: { $0 <= page.text.lowercased() }) {
-            Log.warning("the KMS ignores the pagination parameters; only the first page of its keys is used")
+            // Only a short page is surely complete.
+            guard entries.count < min(size, FortanixDSM.smallestPage) else {
+                throw BackendError(
+                    .protocolViolation, "list keys: the KMS or a proxy ignores the pagination parameters")
+            }
             return ([], nil)
         }
         // A KMS may allow less per page than was asked for. So a listing ends with an empty page, unless the first has as

@@ -1,3 +1,5 @@
+import CommandSupport
+
 /// The pages of a list, one after the other, however long it is.
 struct ListPages<Item: Listed> {
     /// Items of a page: the most that every list of the API gives at once.
@@ -27,6 +29,11 @@ struct ListPages<Item: Listed> {
             page = try read(client)
         }
         let new = page.filter(isNew)
+        guard !new.isEmpty || page.count != Self.size else {
+            throw CommandFailure(
+                .data, "the KMS repeats a page of \(Item.list.rawValue), so the list would be incomplete",
+                remedy: "Check that no proxy drops the query parameters.")
+        }
         seen.formUnion(new.compactMap(\.listedID))
         last = page.last?.listedID
         count += page.count

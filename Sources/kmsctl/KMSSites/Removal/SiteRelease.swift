@@ -28,6 +28,9 @@ package final class SiteRelease: SiteChange {
     /// Whether another program appears to use a file that is deleted.
     private(set) var hasOtherUsers: Bool = false
 
+    /// The warnings of harm that an operator must have read before the change.
+    private var hazards: [String] = []
+
     private let nginx: LocalNginx
     private let purpose: Purpose
     private let connection: ConnectionOptions?
@@ -99,11 +102,20 @@ package final class SiteRelease: SiteChange {
         let users = FileUsers.warnings(about: files.sorted() + removedSettings, nginx)
         hasOtherUsers = !users.isEmpty
         report.notes += users
+        hazards = warnings + users
         if purpose == .undo, !isEmpty, rest.sites.isEmpty, rest.connection != nil {
             report.notes.append(
                 "Unless NGINX still uses the KMS, kmsctl also removes the API key, CA and settings that it installed."
                     + " To adopt again, repeat `kmsctl server add`.")
         }
+    }
+
+    /// - Parameter option: the one that accepts them; nil if the operator has given it, or is asked.
+    package func refusingHazards(without option: String?) throws -> Self {
+        guard let option, !hazards.isEmpty else { return self }
+        throw CommandFailure(
+            .refused, "nothing was changed. " + hazards.joined(separator: " "),
+            remedy: "To go on anyway, add \(option).")
     }
 
     /// Only a renewer's or a bought certificate reaches a service without NGINX's site.

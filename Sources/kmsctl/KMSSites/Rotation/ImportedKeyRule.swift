@@ -86,8 +86,10 @@ extension KeyManager {
             )
         }
         guard try !CertificateRules().trusts(chain) else { return }
-        Output.note(
-            "warning: the key \"\(name)\" was imported, with a certificate that this machine does not trust. For a new key, run `kmsctl site rotate \(name.shellWord) --csr FILE`"
+        throw CommandFailure(
+            .refused, "the key \"\(name)\" was imported, with a certificate that this machine does not trust",
+            remedy:
+                "If it is yours, name it: `kmsctl cert request \(name.shellWord)`. For a new key, run `kmsctl site rotate \(name.shellWord) --csr FILE`."
         )
     }
 }

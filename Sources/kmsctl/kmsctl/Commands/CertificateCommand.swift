@@ -155,6 +155,7 @@ struct CertificateCommand: ParsableCommand {
             if let label {
                 request.customMetadata = (request.customMetadata ?? [:]).merging([PKCS11Metadata.label: label]) { $1 }
             }
+            try CertificateSubject.checkServed(next, key: ownerName(kms) ?? name, isChange: true, kms)
             let stored: Sobject
             do {
                 stored = try kms.store(certificate: request, replacing: replace)
@@ -163,7 +164,6 @@ struct CertificateCommand: ParsableCommand {
                 throw failure
             }
             noteRenewal(of: next)
-            CertificateSubject.warnIfNotServed(next, key: ownerName(kms) ?? name, kms)
             return (kms.view(stored), true)
         }
 

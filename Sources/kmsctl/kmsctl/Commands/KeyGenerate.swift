@@ -131,9 +131,9 @@ struct KeyGenerate: ParsableCommand {
         let (key, isNew) = try options.withKeyManager(.change) { kms -> (KeyView, Bool) in
             let old: Sobject? = try existing.key(request, group: object.group, in: kms)
             if let old { return (kms.view(old), false) }
-            let new = try kms.generate(try kms.request(request, group: object.group))
-            object.noteDuplicateID(of: new, in: kms)
-            return (kms.view(new), true)
+            let request = try kms.request(request, group: object.group)
+            try object.refuseDuplicateID(of: request, in: kms)
+            return (kms.view(try kms.generate(request)), true)
         }
         try Output.show(key, changed: isNew, asJSON: options.json) { key.text }
     }

@@ -82,6 +82,7 @@ struct KeyImport: ParsableCommand {
             return try Output.show(view, changed: false, asJSON: options.json) { view.text }
         }
         let request = try client.request(material, group: object.group)
+        if key.isPrivate { try object.refuseDuplicateID(of: request, publicKey: key.publicKeyInfo, in: client) }
         for note in key.notes { Output.note(note) }
         let defaultName = client.certificateName(ofKey: name)
         guard let certificate, let certificateName = certName ?? defaultName else {
@@ -92,9 +93,7 @@ struct KeyImport: ParsableCommand {
                         + " --file \(file.shellWord)")
             }
             let hasMore = content.privateKeys.count > 1 || !content.certificates.isEmpty
-            let new = try client.create(request)
-            object.noteDuplicateID(of: new, in: client)
-            return try show(client.view(new), hasMore: hasMore)
+            return try show(client.view(try client.create(request)), hasMore: hasMore)
         }
         let chain = try CertificateChain(certificate, candidates: content.chain(in: ToolContext.get()))
         try chain.noteBrokenLink()
@@ -102,7 +101,6 @@ struct KeyImport: ParsableCommand {
         second.keyOps = operations.management.adding(to: [.verify])
         let made = try client.create(
             request, with: try client.request(object.request(second, name: certificateName), group: object.group))
-        object.noteDuplicateID(of: made.key, in: client)
         let hasMore = KeyFileInput.noteOthers(than: chain.der, in: content, file) || content.privateKeys.count > 1
         try show(client.view(made.key), with: client.view(made.certificate), hasMore: hasMore)
     }

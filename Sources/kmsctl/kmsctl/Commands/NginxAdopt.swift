@@ -29,7 +29,10 @@ struct NginxAdopt: ParsableCommand {
     @OptionGroup var sites: SiteOption
     @Option(help: ArgumentHelp("Leave the site with this server name as it is. Repeatable.", valueName: "name"))
     var except: [String] = []
-    @Flag(help: "Take over from an ACME client although its hooks or settings are lost. The plan lists them.")
+    @Flag(
+        help:
+            "Take over from an ACME client although its hooks or settings are lost. The plan lists them. With --undo --yes, accept the plan's warnings."
+    )
     var acceptLoss: Bool = false
     @Flag(help: "Also adopt sites that another program renews. It must keep their keys.")
     var noRenewal: Bool = false
@@ -106,6 +109,7 @@ struct NginxAdopt: ParsableCommand {
         guard !undo else {
             return try change.run(asJSON: options.json) {
                 try SiteRelease($0, sites: sites.names, for: .undo, reportingWith: options)
+                    .refusingHazards(without: change.isUnattended && !acceptLoss ? "--accept-loss" : nil)
             }
         }
         var settings = AdoptionOptions()

@@ -46,12 +46,15 @@ struct NginxCommand: ParsableCommand {
 
         @Argument(help: ArgumentHelp("Server names of the sites.", valueName: "name"))
         var names: [String]
+        @Flag(help: "With --yes, also delete a file that another program appears to use.")
+        var allowUsed: Bool = false
         @OptionGroup var change: SiteChangeOptions
         @OptionGroup var options: ConnectionOptions
 
         func run() throws {
             try change.run(asJSON: options.json) {
                 try SiteRelease($0, sites: names, for: .removal, reportingWith: options)
+                    .refusingHazards(without: change.isUnattended && !allowUsed ? "--allow-used" : nil)
             }
         }
     }

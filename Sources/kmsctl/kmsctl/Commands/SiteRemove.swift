@@ -47,6 +47,7 @@ struct SiteRemove: ParsableCommand {
         change.nginx = nginx
         try change.run(asJSON: options.json) {
             try SiteRelease($0, sites: [name], for: .removal, reportingWith: options)
+                .refusingHazards(without: deletion.yes && !force ? "--force" : nil)
         }
     }
 

@@ -226,12 +226,15 @@ struct CertificateSubject {
             remedy: fleet.renewedBy(site).place)
     }
 
-    /// Warns a command that names only the key of such a site.
-    static func warnIfNotServed(_ chain: CertificateChain?, key: String, _ kms: any KeyManager) {
+    /// For a command that names only the key of such a site. A change would reach no client, so it is refused.
+    static func checkServed(_ chain: CertificateChain?, key: String, isChange: Bool, _ kms: any KeyManager) throws {
         guard let chain, kms.currentCertificate(ofKey: key, stored: chain).renewal == .server else { return }
-        Output.noteOnce(
-            "warning: the web server \(chain.notes.site?.adoptedBy ?? "that adopted it") renews this site by itself, and does not use the chain in the KMS. Run this command there, with --site"
-        )
+        let failure = CommandFailure(
+            .refused,
+            "the web server \(chain.notes.site?.adoptedBy ?? "that adopted it") renews this site by itself, and does not use the chain in the KMS",
+            remedy: "Run this command there, with --site.")
+        if isChange { throw failure }
+        Output.noteOnce("warning: \(failure.sentence)")
     }
 
     // MARK: Chains
@@ -299,7 +302,7 @@ struct CertificateSubject {
         do {
             return try connect(effect).closing { kms in
                 if case .key = place, store.chainFile == nil, kms.storesChains {
-                    Self.warnIfNotServed(try? kms.chain(ofKey: key), key: key, kms)
+                    try Self.checkServed(try? kms.chain(ofKey: key), key: key, isChange: effect == .change, kms)
                 }
                 return try body(kms)
             }

@@ -44,6 +44,9 @@ struct SiteChangeOptions: ParsableArguments {
     @Flag(help: "Succeed although a site or a file is skipped.")
     var allowSkipped: Bool = false
 
+    /// Whether the plan is applied before anybody has read it.
+    var isUnattended: Bool { yes && !dryRun }
+
     /// - Parameter first: a repair without which the plan cannot be made.
     func run(
         asJSON: Bool, first: (LocalNginx) throws -> (any SiteChange)? = { _ in nil },

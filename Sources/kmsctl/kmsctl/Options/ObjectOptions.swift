@@ -20,17 +20,18 @@ struct ObjectOptions: ParsableArguments {
     @Option(help: "Description of the object.")
     var description: String?
 
-    /// Warns if --id has given a new private key the ID of another one in its group.
-    func noteDuplicateID(of key: Sobject, in kms: any KeyManager) {
-        guard id != nil, key.isPrivateKey, let stored = key.customMetadata?[PKCS11Metadata.id] else { return }
-        let twins = ((try? kms.inventory()) ?? []).filter {
-            $0.isPrivateKey && $0.groupID == key.groupID && $0.pubKey != key.pubKey
+    /// A program that selects a private key by an ID that two have in one group can sign with the wrong one.
+    func refuseDuplicateID(of request: SobjectRequest, publicKey: [UInt8]? = nil, in kms: any KeyManager) throws {
+        guard id != nil, request.objType?.isAsymmetric == true, let stored = request.customMetadata?[PKCS11Metadata.id]
+        else { return }
+        let twins = try kms.inventory().filter {
+            $0.isPrivateKey && $0.groupID == request.groupID ?? $0.groupID && $0.publicKeyInfo != publicKey
                 && $0.customMetadata?[PKCS11Metadata.id] == stored
         }
         guard !twins.isEmpty else { return }
-        Output.note(
-            "warning: \(Output.firstFew(twins.compactMap(\.name))) has the same --id, so a program can sign with the wrong key."
-                + " Delete the new key, and create it without --id, which gives it a unique one")
+        throw CommandFailure(
+            .refused, "\(Output.firstFew(twins.compactMap(\.name))) has the same --id, so nothing was created",
+            remedy: "Omit --id, which gives the key a unique one.")
     }
 
     /// Applies all options but the group.

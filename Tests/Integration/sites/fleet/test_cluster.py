@@ -236,7 +236,7 @@ def test_the_roles_of_a_release_without_reports(group, admin, web):
     old, admin.token = admin.token, current
     group.set_up_renewer()
     assert "has never reported" in admin("site", "remove", HOST, "--yes", code=1)
-    assert f"with a current kmsctl: {web.name}" in admin("site", "list")
+    assert f"never reported: {web.name}" in admin("site", "list")
     web("sync")
     assert standings(admin, web) == ["current"]
     group.renew()

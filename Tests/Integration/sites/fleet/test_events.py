@@ -239,7 +239,7 @@ def test_a_first_site_without_a_listener_for_challenges(group):
     group.web("sync")
     cause = f"NGINX does not listen on port {group.pebble.challenge_port}"
     assert cause in web("sync", code=2) and cause in server_status(web, 2)
-    assert f"{web.name} reports: {cause}" in group.admin(*add, code=3)
+    assert cause in group.admin(*add, code=3).partition(f"{web.name} reports: ")[2]
 
 
 def test_removing_a_server_names_the_hosts_that_share_its_credential(group):
@@ -280,7 +280,8 @@ def test_a_lost_include(group):
 def test_a_deleted_block_does_not_hide_a_lost_log_folder(group):
     web = group.web
     block = (web.root / "sites" / HOST).rename(group.folder / "block")
-    assert_noticed(group, "no server block uses", sync_code=2)
+    # NGINX still serves the site, so this is only a warning.
+    assert "the next reload ends the site" in server_status(web, 0)
     (web.root / "sites/log").write_text(f"access_log {group.folder}/logs/access.log;")
     assert_noticed(group, "logs/access.log", sync_code=2)
     (group.folder / "logs").mkdir()

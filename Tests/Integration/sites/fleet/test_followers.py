@@ -242,7 +242,7 @@ def test_a_new_site_whose_block_comes_first(group, renewed):
     assert "belongs to the site" in group.admin(*add[:2], "other.example.com", *add[3:], "--key", file[4:-4], code=1)
     (renewed.root / "sites" / name).unlink()
     renewed.nginx.reload()
-    assert "[vanished]" in renewed("sync", code=2)
+    assert "no server block uses" in renewed("sync", code=2)
     group.admin("site", "remove", name, "--yes")
 
 

@@ -179,7 +179,7 @@ def test_an_undo_takes_the_packages_openssl_cnf_for_no_service(group):
     line = f"PIN=file:{web.settings.parent}/api-key\n".encode()
     for name in ("openssl.cnf", "mail.cnf"):
         written(web.settings.with_name(name), line)
-    report = web.adopt("--undo")
+    report = web.adopt("--undo", code=1)
     assert "mail.cnf appears to use" in report and "openssl.cnf" not in report
 
 
