@@ -15,9 +15,9 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - run: make container-release CONTAINERS=docker
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: kms-pkcs11-${{ runner.arch }}
           path: .build/dist
@@ -32,11 +32,11 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
       # Each architecture gets its own folder.
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           path: dist
       - run: pkcs11-conf/packaging/release-assets "$GITHUB_REF_NAME" assets dist/*

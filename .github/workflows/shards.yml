@@ -19,9 +19,9 @@ jobs:
       options: --init --privileged --sysctl net.ipv6.conf.all.disable_ipv6=0
     steps:
       - run: apt-get update && apt-get install --yes --no-install-recommends make
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - run: make test-all SHARD=${{ matrix.shard }}
   packaging:
     runs-on: ubuntu-24.04
@@ -31,10 +31,10 @@ jobs:
       options: --init --privileged --sysctl net.ipv6.conf.all.disable_ipv6=0
     steps:
       - run: apt-get update && apt-get install --yes --no-install-recommends make
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           # The tests build the packages of the last release from its commit.
           fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - run: make packaging-tests

@@ -19,6 +19,6 @@ jobs:
       options: --init
     steps:
       - run: apt-get update && apt-get install --yes --no-install-recommends make
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: make test BUILD_SYSTEM=${{ matrix.system }}

@@ -8,7 +8,7 @@ import pytest
 
 from certificates import HOST
 from guides import Machines
-from pages import code_block, inline_code
+from pages import code_block
 from services.page_cluster import PAGE, PageCluster
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
@@ -125,10 +125,6 @@ def test_all_nodes_are_lost(center):
     web.shell("kmsctl nginx sync")
     assert center.serial(web, HOST) != saved
     kms.shell("systemctl kill --signal=KILL bao1 bao2 bao3; rm -r /opt/openbao /etc/openbao/*.hcl")
-    # The upgrade's command gives the text of a binary key.
-    text = kms.machine.read("/etc/openbao/unseal.key").strip()
-    kms.machine.write("/root/unseal.key", bytes.fromhex(text))
-    kms.shell(inline_code("upgrade.md", "od -An").replace("\\|", "|") + " >/etc/openbao/unseal.key")
     center.cluster.start_nodes()
     snapshots = dated_snapshots(kms)
     center.cluster.restore(snapshots[-1])

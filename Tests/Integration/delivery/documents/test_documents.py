@@ -5,31 +5,34 @@ import sys
 import tomllib
 
 from pages import FOLDER, MANUAL_PAGES, README, ROOT, blocks, links, page_file, rows
-from processes import clean_environment, run
+from processes import clean_environment, output_of, run
 
 PAGES = [README, *MANUAL_PAGES]
 
 
-def test_the_readme_begins_with_the_backends_and_tested_commands():
-    introduction = README.read_text().partition("\n## ")[0]
+def test_the_readme_begins_with_what_it_is_and_its_two_commands():
+    first_screen = " ".join(README.read_text().splitlines()[:24])
     for text in (
+        "PKCS#11 module, written in Swift",
         "OpenBao",
-        "Vault",
-        "AWS KMS",
         "Fortanix DSM",
         "kmsd",
+        "mocks",
         "make demo",
         "make test",
-        "docs/operate/security.md",
     ):
-        assert text in introduction
-    first_screen = "\n".join(introduction.splitlines()[:24])
-    for text in ("make client", ".build/release/libkms_pkcs11.so", "PIN", "MODULE_PATH", "docs/pkcs11.md"):
         assert text in first_screen
-    # The tests run these lines as part of the pages.
-    for block, page in zip(blocks(README)[1:3], ("pkcs11.md", "nginx.md"), strict=True):
-        for line in block.text.splitlines():
-            assert line.partition("#")[0].strip() in page_file(page).read_text()
+    assert f"version {output_of(run(ROOT / '.ci/version')).strip()}." in README.read_text()
+
+
+def test_the_readmes_uses_are_lines_of_a_tested_page():
+    lines = [line for block in blocks(README) if block.section == "Use it" for line in block.text.splitlines()]
+    assert len(lines) == 3
+    assert [line for line in lines if line not in page_file("pkcs11.md").read_text()] == []
+
+
+def test_no_page_deletes_a_sites_configuration():
+    assert [page.name for page in PAGES if re.search(r"\brm .*/etc/nginx/(conf\.d|sites-)", page.read_text())] == []
 
 
 def test_the_index_has_every_page():

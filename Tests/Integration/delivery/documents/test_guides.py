@@ -400,7 +400,10 @@ def test_a_break_in_on_a_web_server(center):
     assert "kmsctl server add" in web.shell("! kmsctl doctor")
     center.follow(center.kms, EMERGENCIES, "--summary")
     assert "www-example-com" in center.kms.machine.read("/root/web1-audit.jsonl")
-    center.follow(web, EMERGENCIES, "certbot revoke", **{"--reason": f"-n --server {center.directory} --reason"})
+    stolen = center.serial(center.servers["web2"], WWW)
+    with center.syncing():
+        center.follow(center.kms, EMERGENCIES, "A break-in on a web server: site rotate")
+    assert center.is_revoked(stolen)
     web.shell("systemctl stop nginx; rm -r /etc/nginx/kms /etc/kms-pkcs11/{api-key,ca.pem,kms-pkcs11.conf}")
     center.follow(center.kms, EMERGENCIES, "A break-in on a web server: server add")
     center.hand_over(web)

@@ -27,6 +27,10 @@ WWW, SHOP = "www.example.com", "shop.example.com"
 DATA = "/var/lib/kmsd/data"
 LOGIN = f"kmsctl login --user admin@localhost --endpoint https://kms.example.com:8443 --ca-file {DATA}/ca.pem"
 TLS_BLOCK = "server {{\n listen 443 ssl;\n server_name {};\n ssl_certificate {};\n ssl_certificate_key {};\n}}\n"
+ENGINE_SETTINGS = """api_endpoint = "https://kms.example.com:8443"
+ca_certs_file = "/etc/kms-pkcs11/ca.pem"
+api_key = "file:/etc/kms-pkcs11/api-key"
+"""
 FORWARDING_BLOCK = f"""server {{
     listen 80;
     server_name {SHOP};
@@ -218,6 +222,8 @@ def test_sites_renew_after_each_machines_upgrade(center, release):
             machine.shell("kmsctl nginx sync; systemctl is-active kms-deploy@shop.timer")
         assert verdict(center) == "still-failing"
         if machine is center.kms:
+            # No backup was tested, so the only copy of the master key must stay where it is.
+            machine.shell(f"test -f {DATA}/master.key -a ! -L {DATA}/master.key")
             finish_rotation(center)
         renew_both_sites(center)
     center.servers["web1"].shell("systemctl is-active kms-nginx-sync.timer; systemctl is-enabled kms-nginx-files")
@@ -257,3 +263,36 @@ def test_a_server_that_renews_for_itself(center, release):
         web.shell(f"kmsctl site renew {name}; kmsctl status")
         assert center.serial(web, name) != old
     assert traffic.successes() and traffic.failures() == []
+
+
+def test_a_site_with_an_engine_uri(center, release, tmp_path):
+    """As the last release's pkcs11.md makes it permanent."""
+    web = center.add_server()
+    web.shell("apt-get install kms-nginx")
+    assert LAST_RELEASE in web.shell("dpkg-query --show kmsctl")
+    center.kms.shell("""
+        kmsctl group create engine
+        kmsctl key generate engine --type ec --group engine
+        kmsctl app create engine --group engine=SIGN
+        kmsctl app show-key engine --output engine-key
+    """)
+    web.machine.write("/etc/kms-pkcs11/api-key", center.kms.machine.read("/root/engine-key"), "600")
+    web.machine.write("/etc/kms-pkcs11/ca.pem", center.kms.machine.read(f"{DATA}/ca.pem"))
+    web.machine.write("/etc/kms-pkcs11/kms-pkcs11.conf", ENGINE_SETTINGS)
+    web.machine.write("/etc/nginx/conf.d/www.conf", TLS_BLOCK.format(HOST, "www.crt", "engine:pkcs11:label_engine"))
+    web.shell(f"""
+        openssl req -x509 -provider default -provider kms -key kms:engine -subj /CN={HOST} \\
+            -addext subjectAltName=DNS:{HOST} -out /etc/nginx/www.crt
+        sed -i '1i include /usr/lib/kms-pkcs11/*.nginx;' /etc/nginx/nginx.conf
+        systemctl restart nginx
+    """)
+    (tmp_path / "www.crt").write_text(web.machine.read("/etc/nginx/www.crt"))
+    with ExitStack() as clients:
+        with network(web):
+            traffic = clients.enter_context(Traffic(443, both_versions(tmp_path / "www.crt"), threads=1, pause=0.05))
+        add_release(web, release)
+        web.shell(offline(code_block("upgrade.md", "--only-upgrade")) + code_block("upgrade.md", "nginx upgrade"))
+        assert "kms_pkcs11.so (deleted)" not in web.shell("cat /proc/$(cat /run/nginx.pid)/maps")
+        before = len(traffic.visits)
+        wait_until(lambda: len(traffic.visits) > before + 4, "handshakes with the new module")
+    assert traffic.failures() == []

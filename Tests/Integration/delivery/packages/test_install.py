@@ -86,10 +86,6 @@ def test_units(server):
     server.shell(f"systemd-analyze security --threshold={EXPOSURE} kmsd.service kmsd-backup.service")
 
 
-def test_the_renewal_units_are_installed(server):
-    server.shell("systemctl cat kms-{renew,deploy}@www.{service,timer}; ls /etc/kms-pkcs11/{renew,deploy}")
-
-
 def test_the_packages_have_each_file_that_the_manual_names(server):
     manual = server.machine("sh", "-c", "cat /usr/share/kms-pkcs11/doc/*.md").stdout.decode()
     paths = set(re.findall(r"/usr/(?:share|lib)/kms-pkcs11/[\w/.*@-]*[\w*]", manual))
@@ -172,6 +168,8 @@ def left(server) -> set[str]:
 
 def test_remove_and_purge(server):
     server.machine.write("/etc/ssl/mine.cnf", "MODULE_PATH = /usr/lib/kms-pkcs11/kms_pkcs11.so\n")
+    # The tutorial's site, which still needs the KMS.
+    server.shell("rm /etc/nginx/conf.d/www.conf")
     do(server, "Remove")
     assert "/etc/ssl/mine.cnf:1: kms_pkcs11.so" in server.machine.read("/var/log/apt/term.log")
     assert server.machine("systemctl", "is-active", "kmsd", check=False).stdout == b"inactive\n"

@@ -40,7 +40,7 @@ def join(center, web, options: str = "") -> str:
 
 def take_copies(center) -> bytes:
     """What backup.md says to keep."""
-    steps = [code_block("backup.md", words) for words in ("install -m 0600", "kmsd backup /", "tar -c")]
+    steps = [code_block("backup.md", words) for words in ("install -m 0600", "cp -a", "tar -c")]
     center.kms.shell("rm -rf /safe /backup; mkdir /safe /backup\n" + "".join(steps))
     return center.kms.machine("tar", "-c", "/safe", "/backup").stdout
 

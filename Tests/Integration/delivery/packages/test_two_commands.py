@@ -114,7 +114,7 @@ def test_removal(server):
     server.shell(
         "kmsctl nginx delete-key-files --yes --allow-no-backup; systemctl restart nginx; systemctl start kms-nginx-sync"
     )
-    printed = server.shell(code_block("self-renewal.md", "kmsctl nginx remove").rstrip() + " --yes")
+    printed = server.shell(code_block("self-renewal.md", "kmsctl site remove").rstrip() + " --yes")
     server.shell(next(line for line in printed.splitlines() if "kmsctl key delete" in line) + " --yes")
     left = server.shell("kmsctl key list; systemctl list-timers --all; find /etc/nginx /var/lib/kms-renew /run/nginx*")
     assert "shop" not in left and "-sync" not in left and "nginx/kms" not in left
