@@ -20,12 +20,6 @@ package enum Environment {
 
     private static let namesRead: Mutex<Set<String>> = Mutex([])
 
-    /// Keeps private keys in memory from reaching a disk after a crash.
-    package static func disableCoreDumps() {
-        var none = rlimit(rlim_cur: 0, rlim_max: 0)
-        setrlimit(__rlimit_resource_t(RLIMIT_CORE.rawValue), &none)
-    }
-
     /// Whether the terminal shows more than ASCII.
     package static var isUTF8: Bool {
         let locale = (value("LC_ALL") ?? value("LC_CTYPE") ?? value("LANG") ?? "").lowercased()

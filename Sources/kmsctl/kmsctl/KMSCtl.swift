@@ -29,6 +29,9 @@ struct KMSCtl: ParsableCommand {
 
     static func main() {
         Output.occupyStandardStreams()
+        CoreDumps.disable()
+        // In a hardened unit, libdispatch logs to syslog that it cannot raise the priority of its threads.
+        setenv("LIBDISPATCH_LOG", "NO", 0)
         // A reader that goes away (`kmsctl … | head`) ends us quietly.
         signal(SIGPIPE, SIG_DFL)
         // What the module would tell of a connection is in the failure that the command ends with.

@@ -4,6 +4,7 @@ import CVersion
 import Glibc
 import KMSServer
 import KMSStore
+import KMSSupport
 
 /// The embedded KMS as a program.
 @main

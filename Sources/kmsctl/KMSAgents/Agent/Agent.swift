@@ -44,7 +44,6 @@ package final class Agent {
         _ options: AgentOptions, zone: String?, _ credential: () throws -> AgentCredential = { AgentCredential() },
         source: (CertificateRules) -> any EntrySource
     ) throws {
-        Environment.disableCoreDumps()
         // Renewing does not depend on somebody who reads what is said of it.
         signal(SIGPIPE, SIG_IGN)
         let agent: Agent

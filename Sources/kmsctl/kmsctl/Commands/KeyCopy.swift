@@ -52,7 +52,6 @@ struct KeyCopy: ParsableCommand {
     }
 
     func run() throws {
-        Environment.disableCoreDumps()
         var other = options
         (other.slot, other.endpoint, other.caFile, other.apiKeyFile) = (to, nil, nil, nil)
         let target = try other.target(for: .keys(.change))

@@ -107,7 +107,6 @@ struct RenewerCommand: ParsableCommand {
             if documents.isChosen {
                 return try documents.show(options.target(for: .fleet(group: group)).slot.renewerDocuments, options)
             }
-            Environment.disableCoreDumps()
             var settings: RenewerSetup.Options = RenewerSetup.Options()
             settings.email = acmeEmail
             settings.acmeServer = acmeServer

@@ -49,7 +49,6 @@ struct RenewerRunCommand: ParsableCommand {
     }
 
     func run() throws {
-        Environment.disableCoreDumps()
         var outcomes: [(group: String, outcome: RenewerRun.Outcome)] = []
         var fleets: [FleetTable] = []
         var results: [(folder: RenewerFolder, failure: CommandFailure?)] = []

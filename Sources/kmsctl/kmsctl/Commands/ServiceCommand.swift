@@ -146,7 +146,6 @@ struct ServiceCommand: ParsableCommand {
     )
         throws -> Value
     {
-        Environment.disableCoreDumps()
         Interruption.explain("interrupted; no program's configuration was changed. Repeat the command.")
         return try nginx.orAbsent().whileLocked { try body(ServiceChange($0, options)) }
     }

@@ -52,7 +52,6 @@ struct SiteChangeOptions: ParsableArguments {
         asJSON: Bool, first: (LocalNginx) throws -> (any SiteChange)? = { _ in nil },
         _ plan: (LocalNginx) throws -> any SiteChange
     ) throws {
-        Environment.disableCoreDumps()
         Interruption.explain("interrupted; nothing was changed")
         try LocalNginx(path: nginx.nginxConf).whileLocked { nginx in
             guard access(Path.parent(of: nginx.path), W_OK) == 0 else {

@@ -125,6 +125,7 @@ def test_an_agent_hides_its_api_key_and_dumps_no_core(agent_kms, agent, api, ca,
     process = Path(f"/proc/{agent.process.pid}")
     assert agent_kms.api_key not in (process / "cmdline").read_text()
     assert re.search(r"^Max core file size +0 +0 ", (process / "limits").read_text(), re.MULTILINE)
+    assert int((process / "coredump_filter").read_text(), 16) == 0
 
 
 @pytest.mark.slow
