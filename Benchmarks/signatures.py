@@ -121,7 +121,7 @@ class RemoteSoftHSMSigns:
     def start(self, bed: Testbed) -> LoadGenerator:
         directory = bed.new_directory()
         local = softhsm_token(with_private_key(P256, "site", directory).key, directory)
-        return _token_signs(bed, behind_p11_kit(local, 0, bed, directory), KEY, self.threads)
+        return _token_signs(bed, behind_p11_kit(local, None, bed, directory), KEY, self.threads)
 
 
 @dataclass(frozen=True)

@@ -157,6 +157,12 @@ def test_the_module_has_another_name_for_the_kms(admin, kms, tmp_path):
         admin.done(noun, "list", KMSCTL_ENDPOINT=None, KMSCTL_CA_FILE=None, KMS_PKCS11_CONF=configuration)
 
 
+def test_the_login_does_not_replace_a_named_configuration(admin, name, tmp_path):
+    outcome = admin("key", "generate", name, "--type=ec", KMSCTL_ENDPOINT=None, KMS_PKCS11_CONF=tmp_path / "typo.conf")
+    assert outcome.code == 2 and "correct KMS_PKCS11_CONF" in outcome.err
+    assert name not in admin.done("key", "list").out
+
+
 def test_authority_of_the_login_goes_before_the_configuration(kmsctl, kms, authority, tmp_path):
     """The configuration may be about another KMS."""
     configuration = tmp_path / "kms-pkcs11.conf"

@@ -93,6 +93,7 @@ def test_two_keys_with_one_id(admin, kms, name):
     options = ("--type=ec", "--id=0b0b", "--group", kms.group)
     admin.done("key", "generate", name, *options)
     assert f"{name} has the same --id" in admin("key", "generate", f"{name}-2", *options).err
+    assert "exists" in admin("key", "generate", name, *options).err
     assert "same CKA_ID" not in admin(*doctor).all
     twin = {"obj_type": "EC", "elliptic_curve": "NistP256", "custom_metadata": {"pkcs11-id": "%0B%0B"}}
     kms.ask("POST", "/crypto/v1/keys", twin | {"name": f"{name}-2", "group_id": kms.group_id})

@@ -108,8 +108,8 @@ struct AdoptionReportTests {
                   It already uses a key reference. The KMS signs its handshakes.
 
                 The server file can no longer import keys. It still has this server's API key, so delete every copy.
-                The key files are still on disk: a.key.
-                Next, run `kmsctl nginx delete-key-files --nginx-conf nginx.conf`.
+                The key files are still on disk: a.key. --undo returns to them until you run `kmsctl nginx \
+                delete-key-files --nginx-conf nginx.conf`.
                 """)
         #expect(admin.files == files && admin.web.reloads == reloads && admin.keyNames == ["a-test"])
     }

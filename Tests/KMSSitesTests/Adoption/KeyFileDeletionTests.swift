@@ -249,6 +249,13 @@ struct KeyFileDeletionTests {
         admin.expect(try admin.run(deletion()), has: "/etc/mail.conf appears to use it.")
     }
 
+    @Test func aPathOfOnlyVariablesIsNoUse() throws {
+        try admin.addSite("a", keyFile: "/etc/keys/a.pem")
+        try admin.write("cat $FOLDER/$NAME.pem", to: "/etc/init.d/vpn")
+        try admin.adopt()
+        admin.expect(try admin.run(deletion()), has: "/etc/keys/a.pem: deleted")
+    }
+
     @Test func aMentionIsNoUse() throws {
         let mentions = [
             "comments": "# key DIR/privkey.pem\n;cert_key = DIR/privkey.pem\n  // DIR/\nport 1 # DIR/privkey.pem",

@@ -29,7 +29,10 @@ package struct TargetResolver {
             default: Result { () throws(CommandFailure) in try UserSession.load() }
             }
         let hasAddress = options.ownFacts.address != .configuration || (try? session.get()) != nil
-        slots = try KnownSlots(for: need, hasAddress: hasAddress && options.slot == nil)
+        // The last login can be to another KMS than the one of a file that the user has named.
+        let namesFile = Configuration.pathVariables.contains { Environment.value($0) != nil }
+        let needsFile = options.slot != nil || namesFile && options.ownFacts.address == .configuration
+        slots = try KnownSlots(for: need, hasAddress: hasAddress && !needsFile)
         do {
             named = try options.slotIndex(in: slots.all)
         } catch {

@@ -124,7 +124,7 @@ package struct CommandAccess {
         let local = try? LocalNginx.ifReadable().map { try Inventory($0).sites }
         if local?.contains(where: \.isManaged) == true {
             failure.remedy =
-                "Run this command on the administrator's machine, after `kmsctl login` or with a cluster's token. This web server's sites are in `kmsctl nginx status`."
+                "Run this command on the renewer or the administrator's machine, after `kmsctl login` or with a cluster's token. This web server's sites are in `kmsctl nginx status`."
         }
         return failure
     }

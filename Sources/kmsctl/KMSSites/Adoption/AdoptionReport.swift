@@ -233,7 +233,7 @@ struct AdoptionReport {
         guard !conclusion.keyFiles.isEmpty else { return replacement }
         let fact = "The key files are still on disk: \(Output.firstFew(conclusion.keyFiles))."
         let deletion = "`kmsctl nginx delete-key-files\(conclusion.nginxOption)`"
-        guard !replacement.isEmpty else { return [fact, "Next, run \(deletion)."] }
+        if replacement.isEmpty, !plan.items.isEmpty { return [fact, "Next, run \(deletion)."] }
         return ["\(fact) --undo returns to them until you run \(deletion)."] + replacement
     }
 }

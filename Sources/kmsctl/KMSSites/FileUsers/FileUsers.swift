@@ -164,7 +164,9 @@ package struct FileUsers {
         guard let name = parts.last else { return }
         let isPattern: Bool = Self.isPattern(word)
         let mayBeDirectory: Bool = mention.setting == "crt" || word.hasSuffix("/")
-        if !word.hasPrefix("/"), isPattern ? Self.hasText(name) : names.contains(name) || mayBeDirectory {
+        // `$FOLDER/$NAME.conf` says nothing about where it starts.
+        let isVague = word.hasPrefix("*/") && Self.isPattern(name) && !mention.takesKey
+        if !word.hasPrefix("/"), !isVague, isPattern ? Self.hasText(name) : names.contains(name) || mayBeDirectory {
             for base in mention.bases { matchAbsolute("\(base)/\(word)", mention, isGuess: true) }
         }
         let hasKnownDirectory: Bool = parts.dropLast().last.map(directoryNames.contains) ?? false

@@ -45,7 +45,8 @@ package final class SiteRotation {
     }
 
     package var isManual: Bool { site.record?.renewal != .renewer }
-    package var isChanged: Bool { hasNewKey || run.isChanged || chain.der != site.chain.der }
+    package var isReplaced: Bool { hasNewKey || chain.der != site.chain.der }
+    package var isChanged: Bool { isReplaced || run.isChanged }
     /// The key versions that this run has revoked.
     package var revokedKeys: [String] { run.revokedKeys }
     /// The serial numbers whose revocation the CA has confirmed.

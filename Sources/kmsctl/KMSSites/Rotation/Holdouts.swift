@@ -11,6 +11,8 @@ package struct Holdouts: Equatable {
     private(set) var unheard: [String] = []
     /// These name such a version outside the site, or have a key that kmsctl cannot identify.
     private(set) var otherUsers: [String] = []
+    /// Whether one of them is a service, which may still read its own key file.
+    private var hasService: Bool = false
 
     init() {}
 
@@ -18,6 +20,7 @@ package struct Holdouts: Equatable {
         let digests = Set(versions.map(\.digest))
         let group = GroupServers(reports.servers)
         let behind = reports.servings.filter { $0.site.isInUse && $0.site.publicKey.map(digests.contains) != false }
+        hasService = behind.contains { $0.site.service != nil }
         following =
             behind.filter { $0.standing != .silent }.map { serving in
                 (serving.site.service.map { $0 + " on " } ?? "") + group.title(of: serving.server, host: serving.host)
@@ -42,7 +45,8 @@ package struct Holdouts: Equatable {
 
     var remedy: String {
         guard following.isEmpty, unheard.isEmpty else {
-            return "Run `kmsctl nginx sync` on each. If one is gone, run `kmsctl server remove`."
+            let move = hasService ? " A service that has its own key must first move: see `kmsctl status` there." : ""
+            return "Run `kmsctl nginx sync` on each.\(move) If a server is gone, run `kmsctl server remove`."
         }
         return
             "Check their other directives, such as proxy_ssl_certificate_key: kmsctl cannot rule out a path with a variable. Then run `kmsctl nginx sync` there."

@@ -223,7 +223,8 @@ struct SiteRotate: ParsableCommand {
         }
         let new: String = "\(site.title) has a new key and certificate: \(rotation.chain.summary)."
         guard compromised else { return [new, LocalSync.summary(isServedHere: isServedHere)] }
-        return [new, "All earlier versions of the key are revoked as compromised."]
+        let certificate = rotation.isReplaced ? new : "\(site.title) keeps its certificate: \(rotation.chain.summary)."
+        return [certificate, "All earlier versions of the key are revoked as compromised."]
             + rotation.revokedSerials.map { "The CA has confirmed the revocation of serial \($0)." }
     }
 }

@@ -26,7 +26,7 @@ struct ObjectOptions: ParsableArguments {
         else { return }
         let twins = try kms.inventory().filter {
             $0.isPrivateKey && $0.groupID == request.groupID ?? $0.groupID && $0.publicKeyInfo != publicKey
-                && $0.customMetadata?[PKCS11Metadata.id] == stored
+                && $0.customMetadata?[PKCS11Metadata.id] == stored && $0.name != request.name
         }
         guard !twins.isEmpty else { return }
         throw CommandFailure(

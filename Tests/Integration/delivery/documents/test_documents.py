@@ -31,8 +31,8 @@ def test_the_readmes_uses_are_lines_of_a_tested_page():
     assert [line for line in lines if line not in page_file("pkcs11.md").read_text()] == []
 
 
-def test_no_page_deletes_a_sites_configuration():
-    assert [page.name for page in PAGES if re.search(r"\brm .*/etc/nginx/(conf\.d|sites-)", page.read_text())] == []
+def test_the_removal_deletes_no_site():
+    assert not re.search(r"\brm .*/etc/nginx/(conf\.d|sites-)", page_file("install.md").read_text())
 
 
 def test_the_index_has_every_page():

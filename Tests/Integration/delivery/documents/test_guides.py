@@ -193,7 +193,9 @@ def test_a_bought_certificate_on_one_server(center):
     center.hand_over(web)
     web.shell(f"systemctl restart nginx; kmsctl nginx adopt web1.kms --site {name} --yes")
     center.stop_timers()
-    center.follow(center.kms, SITES, "cert request", shop="bank")
+    # This machine does not trust the bank's CA.
+    refusal = center.kms.shell(f"! kmsctl cert request --site {name} --output bank.csr")
+    center.kms.shell(re.search("name it: `(.*?)`", refusal)[1] + " --output bank.csr")
     serial = buy(center.kms, "/root/bank.crt", 200)
     center.follow(center.kms, SITES, "cert import", shop="bank")
     sync(center)
@@ -268,10 +270,12 @@ def test_a_block_with_another_sites_file(center):
     web, file = center.servers["web1"], "/etc/nginx/conf.d/shop.conf"
     block = web.machine.read(file)
     web.machine.write(file, block.replace("shop-example", "www-example"))
-    assert re.search(f"warning: .* is not a certificate for {SHOP}", web.shell("kmsctl nginx sync"))
-    assert "warning" not in web.shell("kmsctl nginx sync")
-    assert f"is not a certificate for {SHOP}" in web.shell("! kmsctl nginx check")
-    web.machine.write(file, block)
+    try:
+        assert "does not suit a server block" in web.shell("! kmsctl nginx sync")
+        served(center, SHOP)
+        assert f"is not a certificate for {SHOP}" in web.shell("systemctl restart nginx; ! kmsctl nginx check")
+    finally:
+        web.machine.write(file, block)
     assert "warning" not in web.shell("kmsctl nginx sync; kmsctl nginx check")
     served(center, SHOP)
 

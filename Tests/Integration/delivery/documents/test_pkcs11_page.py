@@ -115,7 +115,7 @@ def test_from_the_build_folder_to_the_permanent_setup(reader, pebble):
     wait_until(lambda: reader.machine(*visit.split(), check=False).returncode == 0, "NGINX's restart", interval=0.5)
 
     before = reader.machine.read(site)
-    reader.shell("kmsctl login --user admin@localhost; kmsctl key delete twin --yes")
+    reader.shell("kmsctl login --user admin@localhost")
     reader.do(examples(PAGE, "Replace the key"))
     assert SERVED in reader.shell(f"nginx -t; systemctl restart nginx; {visit}")
     assert "NGINX passes its test" in reader.shell("kmsctl status")

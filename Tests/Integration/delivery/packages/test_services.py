@@ -215,7 +215,8 @@ def test_a_stolen_key_waits_for_each_program(center):
     # One program's failure reaches no other.
     output = web.shell("! kmsctl nginx sync")
     assert "rolled back" in output and "postfix@www-example-com: certificate deployed" in output
-    assert "haproxy on web1" in center.kms.shell(f"! {rotate}")
+    output = center.kms.shell(f"! {rotate}")
+    assert "haproxy on web1" in output and "must first move" in output
     assert served(web, "haproxy") != served(web, "postfix")
     web.shell("sed -i /^broken/d /etc/haproxy/haproxy.cfg; kmsctl nginx sync; systemctl start kms-nginx-sync.timer")
     output = center.kms.shell(f"{rotate} || :")
@@ -239,6 +240,7 @@ def test_a_stopped_service_is_mailed(center):
     center.run_timers()
     center.kms.shell("systemctl reset-failed; systemctl start kms-status || :")
     mail = center.kms.machine.read("/root/mail")
+    assert "thread priority" not in center.kms.shell("journalctl --sync; journalctl --unit kms-renewer")
     assert "dovecot accepts no connection" in mail and "down" in mail.partition("\n\n")[0], mail
     center.web.shell("systemctl start dovecot; kmsctl nginx sync")
 
