@@ -73,6 +73,12 @@ def restore(center):
     center.follow(center.kms, "backup.md", "Restore: kmsctl login")
 
 
+def restore_on_a_new_machine(center):
+    """The record of the later revocations is lost too."""
+    center.kms.shell("systemctl stop kmsd; rm -rf /var/lib/kmsd/data* /var/lib/kmsd-backup/* /backup/revocations-*")
+    restore(center)
+
+
 def remove_from_one_server(center, name: str):
     printed = center.follow(center.servers["web1"], SELF, "site remove", shop=name)
     center.kms.shell(re.search("kmsctl key delete.*", printed)[0] + " --yes")
@@ -244,6 +250,7 @@ def test_an_adopted_site_ends_with_one_command(center):
     center.hand_over(web)
     web.shell("kmsctl nginx adopt web1.kms --yes")
     center.stop_timers()
+    sync(center)
     center.follow(web, SITES, "Remove a site: nginx sync", shop="old")
     center.follow(center.kms, SITES, "site remove", shop="old")
     sync(center)
@@ -302,7 +309,7 @@ def test_a_restore(center):
     with center.syncing():
         center.follow(center.kms, SITES, "Add a site: site add")
     for web in center.servers.values():
-        center.follow(web, "backup.md", "nginx sync")
+        assert "[former-key]" in center.follow(web, "backup.md", "nginx sync", fails=True)
     served(center, SHOP)
     remedy = f"kmsctl site rotate {WWW.replace('.', '-')}"
     assert remedy in center.servers["web1"].shell("! kmsctl status")
@@ -316,9 +323,10 @@ def test_a_restore_loses_a_name_and_brings_back_a_stolen_key(center):
     with center.syncing():
         center.follow(center.kms, SITES, f"site add {SHOP} www.{SHOP}")
         center.kms.shell(f"kmsctl site rotate {SHOP} --compromised --yes")
-    restore(center)
+    restore_on_a_new_machine(center)
     for web in center.servers.values():
-        assert code_block("backup.md", "site add").strip() in center.follow(web, "backup.md", "nginx sync")
+        output = center.follow(web, "backup.md", "nginx sync", fails=True)
+        assert code_block("backup.md", "site add").strip() in output
     assert served(center, SHOP) == stolen
     assert "a stolen key can still sign" in center.kms.shell("! kmsctl status")
     with center.syncing():
@@ -350,6 +358,7 @@ def test_a_bought_certificate_and_the_end_of_a_site(center):
     for web in center.servers.values():
         center.follow(web, SITES, "Remove a site: nginx sync")
     center.follow(center.kms, SITES, "site remove")
+    sync(center)
     assert SHOP not in center.kms.shell("kmsctl site list")
 
 
@@ -370,6 +379,7 @@ def test_a_site_from_a_pfx_file(center):
         assert int(center.serial(web, name, client), 16) == certificate.serial_number
         center.follow(web, SITES, "Remove a site: nginx sync", shop="outlet")
     center.follow(kms, SITES, "site remove", shop="outlet")
+    sync(center)
 
 
 def test_the_units_write_metrics(center):
@@ -430,9 +440,7 @@ def test_a_restore_after_that_break_in(center):
     for server in (web, other):
         server.machine.write("/etc/nginx/conf.d/blog.conf", block)
     sync(center)
-    # The machine was lost, and with it the record of the revocation.
-    center.kms.shell("systemctl stop kmsd; rm -rf /var/lib/kmsd/data* /var/lib/kmsd-backup/* /backup/revocations-*")
-    restore(center)
+    restore_on_a_new_machine(center)
     remedy = web.shell(f"{attack}; ! kmsctl nginx sync")
     assert remedy.index("kmsctl server remove") < remedy.index("kmsctl server add")
     assert "repeat `kmsctl site add`" in other.shell("! kmsctl nginx sync")
@@ -440,6 +448,7 @@ def test_a_restore_after_that_break_in(center):
     web.shell(f"! {attack}")
     center.balance(web, "maint")
     with center.syncing():
+        center.follow(center.kms, "backup.md", "site rotate", shop="www")
         center.follow(center.kms, "backup.md", "site add", shop="blog")
     center.follow(center.kms, "backup.md", "server add")
     center.hand_over(web)
@@ -451,6 +460,7 @@ def test_a_restore_after_that_break_in(center):
     for server in (web, other):
         center.follow(server, SITES, "Remove a site: nginx sync", shop="blog")
     center.follow(center.kms, SITES, "site remove", shop="blog")
+    sync(center)
 
 
 def test_a_break_in_on_the_renewer(center):
@@ -461,14 +471,14 @@ def test_a_break_in_on_the_renewer(center):
     for web in center.servers.values():
         center.follow(web, EMERGENCIES, "A break-in on the renewer: nginx sync")
     with center.syncing():
-        # Pebble lets only the old account revoke its certificate.
-        assert old in center.follow(center.kms, EMERGENCIES, "--again", fails=True)
-    assert served(center) != old
+        center.follow(center.kms, EMERGENCIES, "--again")
+    assert served(center) != old and center.is_revoked(old)
 
 
 def test_a_break_in_on_the_kms(center):
     old = served(center)
     center.kms.shell(f"systemctl disable --now kmsd; rm -r {DATA} /var/lib/kms-renewer/* /root/.config/kmsctl")
+    center.kms.shell("rm -f /var/lib/kmsd-key/*")
     start_kmsd(center)
     center.follow(center.kms, EMERGENCIES, "--csr", **with_pebble(center))
     center.kms.shell("kmsctl server add web2 --group web")

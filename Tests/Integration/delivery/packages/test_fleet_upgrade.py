@@ -2,7 +2,7 @@
 """Three servers on the last release's packages upgrade from the signed repository. The tests build on each other.
 
 They have a site of each kind that its manual describes: an adopted one with a renewer, and one with per-site timers.
-The last release leaves an unfinished replacement of a stolen key, and an announced alarm.
+The last release leaves an announced alarm and, if kmsd upgrades first, an unfinished replacement of a stolen key.
 """
 
 import os
@@ -18,6 +18,7 @@ from clients.tls_client import Traffic, both_versions, connect
 from pages import ROOT, code_block
 from processes import output_of, run, wait_until
 from services.bare_server import add_release, offline
+from services.custom_nginx import PAGE
 from services.data_center import KMS_ADDRESS, DataCenter, network
 
 pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(5400)]
@@ -106,16 +107,16 @@ def leave_unfinished_rotation(center) -> str:
     center.kms.shell(f"! kmsctl site rotate {WWW} --compromised --yes --wait 1s")
     for web in center.servers.values():
         web.shell("systemctl start kms-nginx-sync.timer")
-    center.run_timers()
     return stolen
 
 
 def announce_failure(center):
+    center.run_timers()
     center.kms.machine.write("/usr/local/bin/alarm", '#!/bin/sh\necho "$1" >/root/verdict\n', "755")
     center.kms.machine.write("/etc/kms-pkcs11/status.conf", "KMSCTL_ALARM=/usr/local/bin/alarm\n")
     center.kms.shell("systemctl stop kms-status.timer; systemctl disable kmsd")
     # A failure that hurts no client is announced only once it has lasted.
-    assert verdict(center) == "ok"
+    assert verdict(center) == "ok", center.kms.shell("kmsctl status || :")
     center.kms.shell("""sed -Ei 's/"since":[0-9]+/"since":1/g' /{run,var/lib}/kms-status/alarm.json""")
     assert verdict(center) == "failure"
 
@@ -153,9 +154,11 @@ def center(request, old_packages, tmp_path_factory):
             web.shell("apt-get install kms-nginx ca-certificates")
         set_up_adopted_site(center)
         set_up_site_with_timers(center)
-        center.stolen = leave_unfinished_rotation(center)
+        is_first = request.param == "kmsd first"
+        center.stolen = leave_unfinished_rotation(center) if is_first else None
         announce_failure(center)
-        center.order = [center.kms, *servers] if request.param == "kmsd first" else [*servers, center.kms]
+        center.fleet = servers
+        center.order = [center.kms, *servers] if is_first else [*servers, center.kms]
         yield center
 
 
@@ -173,8 +176,8 @@ def no_handshake_fails(center):
                 count += 1
         return count
 
-    with ThreadPoolExecutor(len(center.servers)) as pool:
-        counts = pool.map(handshakes, center.servers.values())
+    with ThreadPoolExecutor(len(center.fleet)) as pool:
+        counts = pool.map(handshakes, center.fleet)
         yield
         is_over.set()
         counts = list(counts)
@@ -224,7 +227,8 @@ def test_sites_renew_after_each_machines_upgrade(center, release):
         if machine is center.kms:
             # No backup was tested, so the only copy of the master key must stay where it is.
             machine.shell(f"test -f {DATA}/master.key -a ! -L {DATA}/master.key")
-            finish_rotation(center)
+            if center.stolen:
+                finish_rotation(center)
         renew_both_sites(center)
     center.servers["web1"].shell("systemctl is-active kms-nginx-sync.timer; systemctl is-enabled kms-nginx-files")
     for web in center.servers.values():
@@ -279,7 +283,8 @@ def test_a_site_with_an_engine_uri(center, release, tmp_path):
     web.machine.write("/etc/kms-pkcs11/api-key", center.kms.machine.read("/root/engine-key"), "600")
     web.machine.write("/etc/kms-pkcs11/ca.pem", center.kms.machine.read(f"{DATA}/ca.pem"))
     web.machine.write("/etc/kms-pkcs11/kms-pkcs11.conf", ENGINE_SETTINGS)
-    web.machine.write("/etc/nginx/conf.d/www.conf", TLS_BLOCK.format(HOST, "www.crt", "engine:pkcs11:label_engine"))
+    block = TLS_BLOCK.format(HOST, "www.crt", "engine:pkcs11:label_engine")
+    web.machine.write("/etc/nginx/conf.d/www.conf", block.replace("}", f' return 200 "{PAGE}";\n}}'))
     web.shell(f"""
         openssl req -x509 -provider default -provider kms -key kms:engine -subj /CN={HOST} \\
             -addext subjectAltName=DNS:{HOST} -out /etc/nginx/www.crt
