@@ -140,8 +140,8 @@ def job_figures() -> list[Figure]:
             rows.append(Figure(f"Job trips, {program} signs: {name}", measure, at_most(5) if has_target else None))
     for job, (_, goal) in CALLS.items():
         rows.append(Figure(f"Job trips, {job}: kmsd", partial(job_trips.of_calls, job, job_trips.kmsd), at_most(goal)))
-        # SoftHSM behind p11-kit 0.24 refuses GCM in parts, so only the simple jobs are compared.
-        if job in ("four key generations", "a key pair created and deleted", "32 bytes with CBC and back"):
+        # SoftHSM behind p11-kit 0.24 refuses the ciphers, so only these jobs are compared.
+        if job in ("four key generations", "a key pair created and deleted"):
             rows.append(Figure(f"Job trips, {job}: {softhsm}", partial(job_trips.of_calls, job, job_trips.softhsm)))
     return rows
 
