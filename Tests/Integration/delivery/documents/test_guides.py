@@ -136,6 +136,7 @@ def delete_key_files(center, web):
     second = int(time.time())
     wait_until(lambda: int(time.time()) > second, "the next second")
     center.kms.prove_backup()
+    center.follow(center.kms, SITES, "kmsd backup")
     output = center.follow(web, SITES, "delete-key-files")
     assert "privkey.pem: deleted" in output and "Next, run `kmsctl status`" in output
 
