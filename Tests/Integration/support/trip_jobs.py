@@ -176,11 +176,11 @@ def unwrap_and_encrypt(session: ck.Session) -> Iterator[None]:
 CALLS: dict[str, tuple[Job, int]] = {
     "four key generations": (generate_pairs, 5),
     "a key pair created and deleted": (create_and_delete, 6),
-    "GCM decryption of 1 MiB in parts": (open_gcm, 6),
+    "multi-part GCM decryption, 1 MiB": (open_gcm, 6),
     "32 bytes with CBC and back": (partial(update_and_final, ck.CKM_AES_CBC_PAD), 2),
     "32 bytes with CTR and back": (partial(update_and_final, ck.CKM_AES_CTR), 2),
     "ECDH with the secret read": (agree_and_read, 3),
-    "an unwrapped key on 1 MiB in parts": (unwrap_and_encrypt, 2),
+    "an unwrapped key, multi-part 1 MiB": (unwrap_and_encrypt, 2),
 }
 
 if __name__ == "__main__":
