@@ -91,7 +91,7 @@ package struct ExportChange: Sendable {
         let selected = Set(selection.map(\.kid))
         result.stillOpen = try ExportStore.stillAllowed(in: db).filter { !selected.contains($0.kid) }
         let exportable = (isUndo ? result.unchanged.filter(\.isExportable) : selection) + result.stillOpen
-        result.apps = try ExportStore.exportingApps(groups: Set(exportable.map(\.group)), in: db)
+        result.apps = try ExportStore.exportingApps(of: exportable, allowed, in: db)
         return result
     }
 

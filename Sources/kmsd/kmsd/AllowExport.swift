@@ -9,7 +9,8 @@ struct AllowExport: ParsableCommand {
             abstract: "Make keys exportable for a day, to move them to another KMS. The server can keep running.",
             discussion: """
                 Adds EXPORT to private keys, secret keys and opaque objects, with an audit record for each. kmsd removes it \
-                after 24 hours, unless an export is waiting for approval. A repeat starts a new day.
+                after 24 hours, unless an export is waiting for approval. A repeat starts a new day. Administrators can then export the keys, and so can \
+                apps whose permissions name EXPORT. ALL is not enough.
                 """)
     }
 

@@ -104,12 +104,13 @@ class Server(KmsdProcess):
         row = self.sql("SELECT json_extract(attributes, '$.' || ?) FROM sobject WHERE kid = ?", name, kid)
         return row and row[0]
 
-    def make_app(self, name: str) -> str:
-        """A group and an app of that name; answers the API key."""
+    def make_app(self, name: str, *permissions: str) -> str:
+        """A group and an app of that name, by default with all permissions; answers the API key."""
         admin = self.admin_session()
         group = admin.expect(201, "POST", "/sys/v1/groups", {"name": name}).json()["group_id"]
+        grant = {group: list(permissions)} if permissions else [group]
         app = admin.expect(
-            201, "POST", "/sys/v1/apps", {"name": name, "add_groups": [group], "default_group": group}
+            201, "POST", "/sys/v1/apps", {"name": name, "add_groups": grant, "default_group": group}
         ).json()["app_id"]
         secret = admin.expect(200, "GET", f"/sys/v1/apps/{app}/credential").json()["credential"]["secret"]
         admin.close()

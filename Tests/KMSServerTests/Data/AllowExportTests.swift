@@ -13,7 +13,7 @@ struct AllowExportTests {
     @Test("it needs the master key, opens only the selected keys, and its undo also closes their successors")
     func allowAndUndo() async throws {
         try await TestKMS.run { kms in
-            let web = try await kms.app("web")
+            let web = try await kms.app("web", permissions: ["EXPORT", "MANAGE"])
             let kid = try await kms.signingKey("site", web)
             try await kms.signingKey("foreign", kms.app("other"))
             _ = try await kms.key(#"{"name":"open","obj_type":"AES","key_size":128,"key_ops":["EXPORT"]}"#, web)

@@ -37,7 +37,7 @@ struct ExportExpiryTests {
     @Test("an export fails at the expiry, before the server has removed EXPORT from the key and its successors")
     func expiry() async throws {
         try await TestKMS.run { kms in
-            let web = try await kms.app("web")
+            let web = try await kms.app("web", permissions: ["EXPORT", "MANAGE"])
             let (site, later) = (try await kms.signingKey("site", web), try await kms.signingKey("later", web))
             try Self.allow("site", for: -1, kms)
             try Self.allow("later", for: 600, kms)
@@ -49,6 +49,24 @@ struct ExportExpiryTests {
             #expect(try await kms.records("allow-export expired") == 2)
             #expect(try await Self.staysExportable(later, kms))
             try await kms.post("keys/export", #"{"name":"later"}"#, web).expect(200)
+        }
+    }
+
+    @Test("an app with all permissions can neither export nor copy an opened key or its successor")
+    func allPermissions() async throws {
+        try await TestKMS.run { kms in
+            let web = try await kms.app("web")
+            try await kms.signingKey("site", web)
+            try Self.allow("site", for: 600, kms)
+            let name = #"{"name":"site"}"#
+            try await kms.post("keys/export", name, web).expect(403, "name EXPORT")
+            try await kms.post("keys/copy", #"{"key":\#(name),"transient":true}"#, web).expect(403, "name EXPORT")
+            _ = try await kms.key(#"{"name":"w","obj_type":"AES","key_size":128,"key_ops":["WRAPKEY"]}"#, web)
+            let wrapping = #"{"key":{"name":"w"},"subject":\#(name),"alg":"AES","mode":"KWP"}"#
+            try await kms.post("wrapkey", wrapping, web).expect(403, "name EXPORT")
+            try await kms.post("keys/rekey", name, web).expect(200)
+            try await kms.post("keys/export", name, web).expect(403, "name EXPORT")
+            try await kms.ask(.post, "/crypto/v1/keys/export", name, as: kms.administrator()).expect(200)
         }
     }
 

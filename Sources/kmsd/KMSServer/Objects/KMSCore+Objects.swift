@@ -75,12 +75,13 @@ extension KMSCore {
             record = try await pool.read { db in try KeyStore.find(kid: kid, account: account, in: db) }
         }
         guard var record else { throw KMSError.noSuchObject }
-        if action == .export || action == .copy, record.object.keyOps.contains(.export),
-            try await pool.read({ [kid = record.kid] db in try AllowedExports.hasExpired(kid, in: db) })
-        {
-            record.object.keyOps.values.remove(.export)
+        var standing = AllowedExports.Standing.unlimited
+        if action == .export || action == .copy, record.object.keyOps.contains(.export) {
+            standing = try await pool.read { [kid = record.kid] db in try AllowedExports.standing(of: kid, in: db) }
         }
+        if standing == .expired { record.object.keyOps.values.remove(.export) }
         try Policy.check(principal, may: action, record.object)
+        if standing == .open { try Policy.checkAllowedExport(principal, record.object) }
         let secret = try record.sealedValue.map {
             try engine.open($0, as: .object(kid: record.kid, type: record.object.objType))
         }

@@ -25,6 +25,15 @@ package enum Policy {
         }
     }
 
+    /// Web servers' apps often have all permissions, so a key that `kmsd allow-export` has opened needs EXPORT by name.
+    package static func checkAllowedExport(_ principal: Principal, _ object: Sobject) throws(KMSError) {
+        guard case .app(let app) = principal, !app.value.namesExport(in: object.groupID ?? "") else { return }
+        throw KMSError.forbidden(
+            "Requested operation is not allowed: kmsd allow-export opens a key only to administrators, "
+                + "and to apps whose permissions name EXPORT"
+        ).about(object)
+    }
+
     package static func isVisible(_ object: Sobject, to principal: Principal) -> Bool {
         guard object.acctID == principal.acctID else { return false }
         return object.groupID.map { principal.sees(group: $0) } ?? principal.seesAllGroups

@@ -48,18 +48,21 @@ package struct AllowedExports: Sendable {
         return due.filter { !Self.isAwaited(since: requests[$0.key], end: $0.value) }.map(\.key)
     }
 
-    /// Whether one key must lose EXPORT. It reads only that line, because a migration asks this for each key.
-    package static func hasExpired(_ kid: String, in db: Database) throws -> Bool {
+    package enum Standing: Sendable { case unlimited, open, expired }
+
+    /// What limits one key's EXPORT. It reads only that line, because a migration asks this for each key.
+    package static func standing(of kid: String, in db: Database) throws -> Standing {
         let sql: String = """
             SELECT CAST(substr(lines, instr(lines, ?1) + length(?1), 20) AS INTEGER)
             FROM (SELECT CAST(value AS TEXT) AS lines FROM setting WHERE name = ?2) WHERE instr(lines, ?1) > 0
             """
         guard
             let seconds = try Int64.fetchOne(
-                db, sql: sql, arguments: [kid + " ", SettingStore.Name.allowedExports.rawValue]),
-            case let end = Timestamp(seconds: seconds), end <= .now
-        else { return false }
-        return !isAwaited(since: try openRequests(in: db)[kid], end: end)
+                db, sql: sql, arguments: [kid + " ", SettingStore.Name.allowedExports.rawValue])
+        else { return .unlimited }
+        let end = Timestamp(seconds: seconds)
+        guard end <= .now else { return .open }
+        return isAwaited(since: try openRequests(in: db)[kid], end: end) ? .open : .expired
     }
 
     /// Approvers may need more than a day. A later request does not keep the key exportable, or it could stay so for ever.

@@ -84,14 +84,22 @@ package enum ExportStore {
             .sorted { ($0.name, $0.kid) < ($1.name, $1.kid) }
     }
 
-    /// The apps with the EXPORT permission in any of the groups, sorted by name.
-    package static func exportingApps(groups: Set<String>, in db: Database) throws -> [AppRecord] {
+    /// The apps that can export any of these keys, sorted by name.
+    package static func exportingApps(of keys: [Key], _ allowed: AllowedExports, in db: Database) throws -> [AppRecord]
+    {
+        let groups = Set(keys.map(\.group))
+        let unlimited = Set(keys.filter { allowed.ends[$0.kid, default: nil] == nil }.map(\.group))
         let members = try db.cachedStatement(sql: "SELECT app_id FROM app_group WHERE group_id = ?")
         let ids = Set(try groups.flatMap { try String.fetchAll(members, arguments: [$0]) })
         let apps = try ids.compactMap { try AppStore.find(id: $0, in: db) }.filter { app in
-            let shared = Shared(app)
-            return app.groups.keys.contains { groups.contains($0) && shared.may(.export, or: nil, in: $0) }
+            app.groups.contains { group, granted in
+                granted == nil ? unlimited.contains(group) : groups.contains(group) && app.namesExport(in: group)
+            }
         }
         return apps.sorted { $0.name < $1.name }
     }
+}
+
+extension AppRecord {
+    func namesExport(in group: String) -> Bool { groups[group]??.contains(.export) == true }
 }

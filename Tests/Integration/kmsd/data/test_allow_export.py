@@ -51,8 +51,8 @@ def kms(new_kms):
 
 @pytest.fixture
 def web(kms):
-    """An app with all permissions in the group "web", whose key "site" is in the server's cache."""
-    rest = kms.connect(f"Basic {kms.make_app('web')}")
+    """An app that may export in the group "web", whose key "site" is in the server's cache."""
+    rest = kms.connect(f"Basic {kms.make_app('web', 'EXPORT', 'MANAGE', 'SIGN')}")
     create(rest, "site", description='a/b "é"', custom_metadata={"path": "/etc"})
     assert show(rest, "site")["never_exportable"]
     yield rest
@@ -109,11 +109,14 @@ def test_selection_and_listed_apps(kms, web):
     web.expect(204, "POST", f"{KEYS}/{create(web, 'destroyed')['kid']}/destroy")
     other, admin = kms.connect(f"Basic {kms.make_app('other')}"), kms.admin_session()
     create(other, "elsewhere")
+    admin.expect(201, "POST", "/sys/v1/apps", {"name": "all", "add_groups": [site["group_id"]]})
     for name, permission in (("signer", "SIGN"), ("mover", "EXPORT")):
         admin.expect(201, "POST", "/sys/v1/apps", {"name": name, "add_groups": {site["group_id"]: [permission]}})
 
     changed = ("aes", "opaque", "secret", "site")
-    summary = ["keys:           4 changed, 1 unchanged", 'can export:     app "mover"', 'can export:     app "web"']
+    # Only "exportable" is open to the app "all".
+    summary = ["keys:           4 changed, 1 unchanged"]
+    summary += [f'can export:     app "{name}"' for name in ("all", "mover", "web")]
     lines = allow_export(kms, "--group", "web", "--key", "site", "--key", site["kid"])
     assert lines == [f'EXPORT added:   "{name}"' for name in changed] + [
         summary[0],
@@ -121,6 +124,7 @@ def test_selection_and_listed_apps(kms, web):
         *summary[1:],
     ]
     assert record_count(kms) == len(changed)
+    assert allow_export(kms, "--key", "site")[-3:] == ["expires:        TIME", *summary[2:]]
     for name in changed:
         export(web, name)
     export(other, "elsewhere", 403)
@@ -210,7 +214,8 @@ def test_no_request_fails_meanwhile(kms, web, count):
             goal = work.signed + 10
             wait_until(lambda goal=goal: work.signed > goal, "more signatures")
             allow_export(kms, "--group", "web", "--key", "signer", *options)
-            export(work.app, "signer", 403 if options else 200)
+            with closing(kms.admin_session()) as admin:
+                export(admin, "signer", 403 if options else 200)
     finally:
         work.stop()
     assert not any(work.refusals.values()), work.refusals
