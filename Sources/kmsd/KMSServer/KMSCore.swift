@@ -33,7 +33,7 @@ package final class KMSCore: Sendable {
     package let transientKeys: TransientKeys
     package let multiPart: MultiPart
     let rows: RowMACs
-    private let revocations: Revocations
+    let revocations: Revocations
     let backups: BackupWatch
     let fleet: Fleet
     let isStandby: Locked<Bool> = Locked(false)

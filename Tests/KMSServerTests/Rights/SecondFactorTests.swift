@@ -70,6 +70,28 @@ struct SecondFactorTests {
         }
     }
 
+    @Test("a recovery code stays used after the restore of an older backup")
+    func restoredRecoveryCode() async throws {
+        let directory = try TestDirectory.make()
+        defer { directory.remove() }
+        var (backup, codes) = ("", [String]())
+        try await TestKMS.run(on: directory) { kms in
+            let user = try await Enrolled(kms)
+            (backup, codes) = (try Backup(of: directory).run().file, user.recoveryCodes)
+            try await user.login(codes[0]).expect(200)
+        }
+        var restoration = Restoration(of: backup, to: directory, masterKey: .init())
+        restoration.replaces = true
+        let result = try restoration.run { Issue.record("\($0)") }
+        #expect(result.revocations == [#"user "admin@localhost": fewer recovery codes"#])
+        try await TestKMS.run(on: directory) { kms in
+            let basic = TestKMS.basic("admin@localhost", TestKMS.password)
+            for (code, status) in zip(codes, [401, 200]) {
+                try await kms.ask(.post, "/sys/v1/session/auth", #"{"code":"\#(code)"}"#, as: basic).expect(status)
+            }
+        }
+    }
+
     @Test("a code, a recovery code and an enrollment's ticket each work once")
     func once() async throws {
         try await TestKMS.run { kms in

@@ -86,13 +86,18 @@ extension KMSCore {
 
     /// Checks and spends a code in one transaction. This may use the disk's reserve, so users can log in on a full disk.
     private func consume(_ code: TypedCode, of user: UserRecord) async throws -> UserLogin {
-        try await pool.write { [engine] db in
+        let login = try await pool.write { [engine, revocations] db in
             guard var factor = try TOTPStore.find(of: user, engine, in: db),
                 try factor.consume(code, at: Timestamp.now.seconds, in: engine.context)
             else { throw KMSError.wrongCode }
             try TOTPStore.save(factor, of: user, engine, in: db)
-            return UserLogin(user: user, recoveryCodesLeft: code.isRecoveryCode ? factor.recoveryCodesLeft : nil)
+            guard code.isRecoveryCode else { return UserLogin(user: user) }
+            try Revocations.note(.login, user.id, in: db)
+            try revocations.record(in: db)
+            return UserLogin(user: user, recoveryCodesLeft: factor.recoveryCodesLeft)
         }
+        if code.isRecoveryCode { await backups.copyRevocations() }
+        return login
     }
 }
 

@@ -259,12 +259,21 @@ package struct Replay {
                 of: user.id, hash: latest.passwordHash, byAdministrator: latest.isPasswordSetByAdministrator, in: db)
             changes.append("the later password")
         }
-        guard user.totpID != latest.totpID else { return changes }
+        guard user.totpID != latest.totpID else { return changes + (try spendRecoveryCodes(of: user, like: latest)) }
         try TOTPStore.remove(of: user.id, in: db)
         guard let sealed = latest.sealedTOTP else { return changes + ["no second factor"] }
         guard let box = try resealed(sealed, as: .totp(user: user.id)) else { return try lockOut(user) }
         try db.execute(sql: "INSERT INTO totp VALUES (?, ?, ?)", arguments: [user.id, latest.totpID, Data(box)])
         return changes + ["the later second factor"]
+    }
+
+    private func spendRecoveryCodes(of user: UserRecord, like latest: Access.Login) throws -> [String] {
+        guard let sealed = latest.sealedTOTP, let box = try resealed(sealed, as: .totp(user: user.id)),
+            let later = SecondFactor(encoded: try keys.engine.open(box, as: .totp(user: user.id))),
+            let old = try TOTPStore.find(of: user, keys.engine, in: db), later.recoveryCodesLeft < old.recoveryCodesLeft
+        else { return [] }
+        try TOTPStore.save(later, of: user, keys.engine, in: db)
+        return ["fewer recovery codes"]
     }
 
     private func lockOut(_ user: UserRecord) throws -> [String] {
