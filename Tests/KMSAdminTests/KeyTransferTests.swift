@@ -27,6 +27,8 @@ private final class Destination: CopyDestination {
 
     func object(named name: String) throws -> Sobject? { try kms.existing(name) }
     func check(_ request: SobjectRequest) {}
+    func revoke(_ key: Sobject) { Issue.record("no key is compromised") }
+
     func checkNewVersion(of key: Sobject) {}
     func test(_ body: () throws -> Bool?) throws -> Bool? { try body() }
     func matches(_ key: Sobject, value: Secret) -> Bool? { isSameKey }

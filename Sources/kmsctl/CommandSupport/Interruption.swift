@@ -4,6 +4,24 @@ import Glibc
 /// What a command says if Ctrl-C or SIGTERM ends it.
 package enum Interruption {
     nonisolated(unsafe) private static var outcome: StaticString = ""
+    nonisolated(unsafe) private static var deferred: CInt = 0
+
+    /// Lets `body` finish before the signal takes effect. A second signal does not wait.
+    package static func deferring<Result>(_ body: () throws -> Result) rethrows -> Result {
+        deferred = 0
+        let numbers = [SIGINT, SIGTERM]
+        let handlers = numbers.map { number in
+            signal(number) { received in
+                Interruption.deferred = received
+                signal(received, SIG_DFL)
+            }
+        }
+        defer {
+            for (number, handler) in zip(numbers, handlers) { signal(number, handler) }
+            if deferred != 0 { raise(deferred) }
+        }
+        return try body()
+    }
 
     /// The signal still ends the process, so that a shell's loop stops too.
     package static func explain(_ outcome: StaticString) {

@@ -2,6 +2,7 @@
 
 import base64
 import json
+import signal
 import subprocess
 import uuid
 
@@ -99,6 +100,54 @@ def test_a_group_moves_only_after_allow_export(move, kms, backend, tmp_path):
     assert "EXPORT" in kms.json("key", "rotate", move.name("www"))["key_ops"]
     run(kms.binaries.kmsd, "allow-export", "--data", kms.data, "--group", move.group, "--undo")
     assert "EXPORT" not in kms.json("key", "show", move.name("www"))["key_ops"]
+
+
+@pytest.mark.parametrize("has_successor", [False, True], ids=["alone", "rotated"])
+def test_the_copy_of_a_compromised_key_stops_signing(move, kms, backend, has_successor):
+    def signs(key: str) -> bool:
+        command = move.destination.command("cert", "request", key, "--domain", HOST)
+        return run(*command, env=move.destination.env, check=False).returncode == 0
+
+    for name in ("stolen", "retired"):
+        move.add("key generate", name, "--type", "ec", "--exportable", "--manageable")
+    move.copy_group()
+    name = move.name("stolen")
+    stolen, copy = kms.json("key", "show", name)["kid"], move.destination.json("key", "show", name)["kid"]
+    assert signs(copy)
+    if has_successor:
+        kms.run_kmsctl("key", "rotate", name)
+    kms.run_kmsctl("key", "revoke", stolen, "--compromised", "--yes")
+    kms.run_kmsctl("key", "revoke", move.name("retired"), "--yes")
+
+    # A cloud imports no further version.
+    code = int(has_successor and kind(backend) in CLOUDS)
+    assert "would_revoke" in dict(move.copy_group("--dry-run", code=code).values()) and signs(copy)
+    rows = move.copy(name, code=code) if has_successor else move.copy_group()
+    assert copy in dict(rows.values())["revoked"]
+    assert not signs(copy) and signs(move.name("retired"))
+    assert not has_successor or code or signs(name)
+    assert "revoked" not in dict(move.copy_group(code=code).values())
+
+
+@pytest.mark.parametrize("backend", ["aws"], indirect=True)
+def test_ctrl_c_leaves_no_half_made_key(move, backend, monkeypatch):
+    for name in ("a", "b"):
+        move.add("key generate", name, "--type", "ec", "--exportable")
+    respond = backend.server.account.respond
+
+    def interrupt(operation, *rest):
+        if operation == "GetParametersForImport":
+            process.send_signal(signal.SIGINT)
+        return respond(operation, *rest)
+
+    before = len(backend.server.ask("ListKeys", Limit=1000)["Keys"])
+    with monkeypatch.context() as patch:
+        patch.setattr(backend.server.account, "respond", interrupt)
+        command = ["env", "--default-signal=INT", *move.command("--group", move.group)]
+        process = subprocess.Popen(command, env=move.env)
+        assert process.wait(timeout=120) == -signal.SIGINT
+    assert [status for status, _ in move.copy_group().values()] == ["present", "copied"]
+    assert len(backend.server.ask("ListKeys", Limit=1000)["Keys"]) == before + 2
 
 
 def test_another_key_with_the_name_stays(move, backend):

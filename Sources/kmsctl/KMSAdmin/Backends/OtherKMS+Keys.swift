@@ -38,7 +38,7 @@ extension OtherKMS: KeyManager {
     }
 
     package func generate(_ request: SobjectRequest) throws -> Sobject {
-        created(try perform { try backend.generate(KeySpecification(request), deadline: deadline) }, request)
+        created(try createWhole { try backend.generate(KeySpecification(request), deadline: deadline) }, request)
     }
 
     package func create(_ request: SobjectRequest) throws -> Sobject {
@@ -46,7 +46,12 @@ extension OtherKMS: KeyManager {
     }
 
     func importKey(_ request: SobjectRequest, value: Secret) throws -> KeyDescription {
-        try perform { try backend.importKey(KeySpecification(request), value: value, deadline: deadline) }
+        try createWhole { try backend.importKey(KeySpecification(request), value: value, deadline: deadline) }
+    }
+
+    /// A cloud creates a key in several requests, and bills a half-made one.
+    private func createWhole(_ body: () throws -> KeyDescription) throws -> KeyDescription {
+        try Interruption.deferring { try perform(body) }
     }
 
     /// These KMSs derive a key's operations from its type.

@@ -54,6 +54,18 @@ package final class BackendDestination: CopyDestination {
         Sobject(try other.importKey(storable(request), value: value))
     }
 
+    /// The clouds only disable a version. Transit retires an older one, but stops the newest only with the whole key.
+    package func revoke(_ key: Sobject) throws {
+        var id = key.keyID.text
+        if other.storesChains, let name = other.backend.administration?.keyName(ofVersion: id) {
+            guard try other.key(name).keyID == key.keyID else { return try other.retire(key, at: 0) }
+            id = name
+        }
+        for target in try other.plans(for: .disable, keys: [id], allVersions: false).flatMap(\.targets) {
+            _ = try other.apply(.disable, to: target)
+        }
+    }
+
     private func versionImport() throws -> any VersionImport {
         if let importer = other.backend.administration as? any VersionImport { return importer }
         throw CommandFailure(

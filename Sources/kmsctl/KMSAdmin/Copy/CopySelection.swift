@@ -23,6 +23,7 @@ package struct CopySelection {
     }
 
     /// The keys, then their certificates. Older versions that are copied come first, the oldest first.
+    /// Compromised keys come last, so that their successors are in place.
     package private(set) var items: [Item] = []
     /// The chains of the source's active certificates, by their IDs.
     let chains: [String?: CertificateChain]
@@ -39,7 +40,7 @@ package struct CopySelection {
             ?? names.map { try source.key($0) }
         let rotated = chosen.filter { $0.isSecret && $0.links?.replaced != nil && $0.links?.replacement == nil }
         let lineage: KeyLineage = try source.lineage(of: rotated)
-        let older = rotated.flatMap(lineage.versions).filter(\.isUsable)
+        let older = rotated.flatMap(lineage.versions).filter { $0.isUsable || $0.isCompromisedKey }
         // Anyone can import a certificate for a key into another group.
         let groups = Set((chosen + older).map(\.groupID))
         let trusted = certificates.filter { groups.contains($0.object.groupID) }
@@ -83,6 +84,7 @@ package struct CopySelection {
             }
             items.append(certificate)
         }
+        items = items.filter { !$0.object.isCompromisedKey } + items.filter(\.object.isCompromisedKey)
     }
 
     /// The active certificates. The one that expires last is first, because a key version holds only one.
@@ -100,4 +102,8 @@ package struct CopySelection {
             return (object: object, chain: chain)
         }.sorted { $0.chain.expiry > $1.chain.expiry }
     }
+}
+
+extension Sobject {
+    var isCompromisedKey: Bool { state == .compromised && isPrivateKey && publicKeyInfo != nil }
 }

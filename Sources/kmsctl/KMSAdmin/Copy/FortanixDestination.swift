@@ -57,6 +57,10 @@ package final class FortanixDestination: CopyDestination {
         return try unwrap(wrapped.ciphertext, with: transport.key, .symmetric(.kwp), as: request)
     }
 
+    package func revoke(_ key: Sobject) throws {
+        _ = try client.apply(.revoke(isCompromised: true), to: KeyTarget(id: key.keyID.text, name: key.name ?? ""))
+    }
+
     package func checkNewVersion(of key: Sobject) throws {
         do {
             try client.requireManageable(key)

@@ -11,7 +11,8 @@ import OpenSSLCrypto
 /// One run of `kmsctl key copy`. It keeps no state: a repeated run verifies what is there, and copies the rest.
 package final class KeyTransfer {
     package enum Status: String, CaseIterable {
-        case copied, present, skipped, failed
+        case copied, present, revoked, skipped, failed
+        case wouldRevoke = "would_revoke"
         case wouldCopy = "would_copy"
         case needsApproval = "needs_approval"
     }
@@ -55,6 +56,8 @@ package final class KeyTransfer {
     private var waiting: Set<[UInt8]> = []
     /// The destination names of the certificates whose older key is a version of the newest one's copy.
     private var certificateNames: [String: String] = [:]
+    /// The destination's keys by their public keys, once a compromised key has needed them.
+    private var signingKeys: [[UInt8]?: [Sobject]]?
     /// The source's active chains, by their public keys.
     private let chainsByKey: [[UInt8]: [CertificateChain]]
 
@@ -87,6 +90,7 @@ package final class KeyTransfer {
         guard !object.isRenewerRecord else {
             return Outcome(.skipped, "it describes the source's renewer; the destination needs its own")
         }
+        if object.isCompromisedKey, let outcome = try revokeCopies(of: object) { return outcome }
         guard object.isUsable else { return Outcome(item.isNamed ? .failed : .skipped, "it is disabled or not active") }
         guard !item.isReplaced || selection.served.contains(object.kid) else {
             return Outcome(
@@ -107,6 +111,22 @@ package final class KeyTransfer {
             keyNames[info, default: []].append(name)
         }
         return outcome
+    }
+
+    /// Other revocations stay in the source, because an operator may only be retiring that KMS.
+    private func revokeCopies(of key: Sobject) throws -> Outcome? {
+        let signing = try signingKeys ?? destination.signingKeys()
+        signingKeys = signing
+        guard let copies = signing[key.publicKeyInfo] else { return nil }
+        let detail = "it is compromised, and its copy is \(Output.firstFew(copies.map(\.keyID.text)))"
+        guard !settings.isDryRun else { return Outcome(.wouldRevoke, detail) }
+        do {
+            try copies.forEach(destination.revoke)
+        } catch var failure as CommandFailure {
+            failure.message = "\(detail), which still signs: \(failure.message)"
+            throw failure
+        }
+        return Outcome(.revoked, detail)
     }
 
     /// An older version stays with its key if an earlier copy has brought that key, or a still older version.

@@ -14,8 +14,8 @@ struct KeyCopy: ParsableCommand {
             abstract: "Copy keys and their certificates from kmsd or Fortanix DSM to another slot.",
             discussion: """
                 The global options select the source. Each key is exported into memory, sent to the destination, \
-                and verified there. A repeated command adds new key versions and newer certificates, and deletes \
-                nothing. For a key without EXPORT, first run `kmsd allow-export` on kmsd's machine. If a key needs approval, the \
+                and verified there. A repeated command adds new key versions and newer certificates, revokes the copies \
+                of compromised private keys, and deletes nothing. For a key without EXPORT, first run `kmsd allow-export` on kmsd's machine. If a key needs approval, the \
                 command requests it; run the command again after the vote.
                 """)
     }

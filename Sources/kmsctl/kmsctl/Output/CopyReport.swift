@@ -20,7 +20,7 @@ struct CopyReport {
         var row = ["name": item.object.name, "status": outcome.status.rawValue, "detail": outcome.detail]
         if let id = outcome.requestID { row["request_id"] = id }
         if item.isReplaced, item.name != item.object.name { row["to_name"] = outcome.name ?? item.name }
-        try Output.line(Changed(result: row, changed: outcome.status == .copied))
+        try Output.line(Changed(result: row, changed: [.copied, .revoked].contains(outcome.status)))
     }
 
     /// Fails if an object failed or waits for approval.
@@ -46,7 +46,8 @@ struct CopyReport {
         case .wouldCopy: "would be copied"
         case .present: "already present"
         case .needsApproval: "awaiting approval"
-        case .copied, .skipped, .failed: status.rawValue
+        case .wouldRevoke: "would be revoked"
+        case .copied, .revoked, .skipped, .failed: status.rawValue
         }
     }
 }
