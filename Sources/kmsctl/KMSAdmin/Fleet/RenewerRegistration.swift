@@ -95,7 +95,8 @@ struct RenewerRegistration: RenewerEntry {
     mutating func credential(replacing: Bool, saved: Secret?) throws -> Secret? {
         if replacing || app == nil {
             try deleteApp()
-            app = try client.createApp(name, type: ServerAppType.renewer, grant: [group.groupID: Self.permissions])
+            app = try client.createApp(
+                name, type: ServerAppType.renewer, grant: [group.groupID: Self.permissions], like: app)
         }
         return try app.map(client.apiKey)
     }

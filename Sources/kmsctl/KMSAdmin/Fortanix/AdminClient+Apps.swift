@@ -6,8 +6,10 @@ import KMSTransport
 
 /// The apps that kmsctl creates for web servers and renewers.
 extension AdminClient {
-    func createApp(_ name: String, type: String, grant: [String: [String]]) throws -> App {
+    /// - Parameter model: an app whose address restriction the new one gets.
+    func createApp(_ name: String, type: String, grant: [String: [String]], like model: App? = nil) throws -> App {
         var request = AppRequest(name: name)
+        if case .whitelist? = model?.ipAddressPolicy { request.ipAddressPolicy = model?.ipAddressPolicy }
         request.appType = type
         request.interface = "PKCS11"
         request.secretSize = AppRequest.defaultSecretSize

@@ -97,7 +97,7 @@ package struct ServerApps: ServerEntry {
         let app = try signing ?? client.createApp(name, type: ServerAppType.signing, grant: [groupID: ["SIGN"]])
         if let setup { try client.delete(setup) }
         let importer = try client.createApp(
-            Self.setupName(of: name), type: ServerAppType.setup, grant: [groupID: ["CREATE_SOBJECTS"]])
+            Self.setupName(of: name), type: ServerAppType.setup, grant: [groupID: ["CREATE_SOBJECTS"]], like: app)
         (signing, setup) = (app, importer)
         let file = try ServerFile(
             name: name, connection: SavedConnection(client.target.slot), apiKey: client.apiKey(of: app),

@@ -101,7 +101,8 @@ extension Shared<AppRecord> {
         guard let addresses = value.addresses, !AddressRange.contains(addresses, client) else { return }
         throw .forbidden(
             "Requested operation is not allowed: the app may not be used from the address "
-                + "\(client ?? "unknown"); its ip_address_policy does not list it")
+                + "\(client ?? "unknown"); its ip_address_policy does not list it. "
+                + "An administrator changes that with: kmsctl app update APP --address ADDRESS")
     }
 
     /// Whether the app has one of the permissions in the group.

@@ -189,6 +189,17 @@ def test_another_machine_replaces_the_renewer(host):
     assert "--replace" in host.setup(code=1)
 
 
+def test_a_new_credential_keeps_the_addresses(host):
+    host.setup()
+    host("app", "update", "web-renewer", "--address", "192.0.2.1")
+    other = host.folder / "other"
+    assert "kmsctl app update APP --address" in host.setup("--replace", state=other, code=1)
+    host("app", "update", "web-renewer", "--address", "127.0.0.1")
+    for option in ("--replace", "--new-account"):
+        host.setup(option, state=other)
+        assert host.json("app", "show", "web-renewer")["ip_address_policy"] == {"whitelist": ["127.0.0.1"]}
+
+
 def test_a_new_account_after_a_break_in(host, pebble):
     first = host.setup()
     host.site("add", "www.example.com")
