@@ -38,7 +38,7 @@ def certificate(agent_kms, ca):
 def machine(root, binaries, agent_kms, unit_api, certificate, tmp_path_factory):
     """With the samples installed and edited as their comments say."""
     with SystemdMachine(tmp_path_factory.mktemp("systemd") / "machine", binaries.kmsctl) as machine:
-        machine.write("/etc/kms-pkcs11/api-key", agent_kms.api_key, "600")
+        machine.write("/etc/kms-pkcs11/agent-key", agent_kms.api_key, "600")
         machine.write("/etc/kms-pkcs11/ca.pem", agent_kms.kms.ca_file.read_bytes())
         settings = {"api_endpoint": agent_kms.kms.url, "ca_certs_file": "ca.pem"}
         machine.write("/etc/kms-pkcs11/kms-pkcs11.conf", toml(settings))
