@@ -45,26 +45,22 @@ extension FileUsers {
     }
 
     /// Names the other programs on this machine that use the sites of these keys, before their renewal ends.
-    package static func warn(aboutSitesOf keys: Set<String>) {
+    package static func warnings(aboutSitesOf keys: Set<String>) -> [String] {
         // Only root can read the sites.
-        guard geteuid() == 0 else { return }
+        guard geteuid() == 0 else { return [] }
         do {
-            if let nginx = try LocalNginx.ifServing() {
-                warn(about: keys, among: try Inventory(nginx).sitesAndServices, nginx)
-            }
+            guard let nginx = try LocalNginx.ifServing() else { return [] }
+            let sites = try Inventory(nginx).sitesAndServices.filter { $0.key.map(keys.contains) == true }
+            let services = sites.filter { $0.service != nil }
+            let files = sites.filter { $0.isManaged && $0.service == nil }.map(\.certificateFile)
+            // A joined site's file outlasts its `server` block.
+            let joined = keys.sorted().map { nginx.file($0 + ".pem") }
+            return services.map { "Warning: \($0.title) uses this key. See `kmsctl service list`." }
+                + warnings(about: (files + joined).unique, nginx)
         } catch {
-            Output.note(
-                "warning: other programs on this machine may use the site's file. \(CommandFailure(error).sentence)")
+            return [
+                "Warning: other programs on this machine may use the site's file. \(CommandFailure(error).sentence)"
+            ]
         }
-    }
-
-    private static func warn(about keys: Set<String>, among sites: [Site], _ nginx: LocalNginx) {
-        for site in sites where site.service != nil && site.key.map(keys.contains) == true {
-            Output.note("warning: \(site.title) uses this key. See `kmsctl service list`")
-        }
-        let files = sites.filter { $0.isManaged && $0.service == nil && $0.key.map(keys.contains) == true }.map(
-            \.certificateFile)
-        // A joined site's file outlasts its `server` block.
-        warnings(about: (files + keys.sorted().map { nginx.file($0 + ".pem") }).unique, nginx).forEach(Output.note)
     }
 }

@@ -271,7 +271,7 @@ package struct SiteAddition {
         }
         if new.renewal == .manual, site.record?.renewal == .renewer {
             Output.note("the renewer no longer renews \(site.title). To undo that, use --challenge instead of --csr")
-            FileUsers.warn(aboutSitesOf: [site.key])
+            FileUsers.warnings(aboutSitesOf: [site.key]).forEach(Output.note)
         }
         return try fleet.kms().updateRecord(ofKey: site.key) { record, chain in
             record = new

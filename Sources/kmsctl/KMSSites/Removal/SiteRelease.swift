@@ -25,11 +25,8 @@ package final class SiteRelease: SiteChange {
     package var isEmpty: Bool { sites.isEmpty && !leavesGroup }
     package private(set) var failure: CommandFailure?
 
-    /// Whether another program appears to use a file that is deleted.
-    private(set) var hasOtherUsers: Bool = false
-
     /// The warnings of harm that an operator must have read before the change.
-    private var hazards: [String] = []
+    private(set) var hazards: [String] = []
 
     private let nginx: LocalNginx
     private let purpose: Purpose
@@ -100,7 +97,6 @@ package final class SiteRelease: SiteChange {
             : editor.files.isEmpty ? [] : ["These files change: \(Output.firstFew(editor.files))."]
         report.notes += warnings + consequences
         let users = FileUsers.warnings(about: files.sorted() + removedSettings, nginx)
-        hasOtherUsers = !users.isEmpty
         report.notes += users
         hazards = warnings + users
         if purpose == .undo, !isEmpty, rest.sites.isEmpty, rest.connection != nil {
@@ -113,9 +109,7 @@ package final class SiteRelease: SiteChange {
     /// - Parameter option: the one that accepts them; nil if the operator has given it, or is asked.
     package func refusingHazards(without option: String?) throws -> Self {
         guard let option, !hazards.isEmpty else { return self }
-        throw CommandFailure(
-            .refused, "nothing was changed. " + hazards.joined(separator: " "),
-            remedy: "To go on anyway, add \(option).")
+        throw CommandFailure(hazards: hazards, acceptedBy: option)
     }
 
     /// Only a renewer's or a bought certificate reaches a service without NGINX's site.
@@ -374,5 +368,14 @@ package final class SiteRelease: SiteChange {
         for file in connection.createdFiles where file != connection.file || new.isEmpty {
             _ = try PrivateFile.remove(file)
         }
+    }
+}
+
+extension CommandFailure {
+    /// Refuses a change whose warnings nobody would read in time.
+    package init(hazards: [String], acceptedBy option: String) {
+        self.init(
+            .refused, "nothing was changed. " + hazards.joined(separator: " "),
+            remedy: "To go on anyway, add \(option).")
     }
 }

@@ -15,7 +15,7 @@ enum RemovedSites {
         let joined = removed.filter(\.isJoined)
         let release = adopted.isEmpty ? nil : try SiteRelease(nginx, sites: adopted, for: .removalFromKMS)
         // The operator decides on files that another program uses.
-        guard !removed.isEmpty, release?.hasOtherUsers != true,
+        guard !removed.isEmpty, release?.hazards.isEmpty != false,
             joined.isEmpty || FileUsers.warnings(about: joined.map(\.keyFile), nginx).isEmpty
         else { return [] }
         try release?.apply()

@@ -206,7 +206,7 @@ struct RenewerCommand: ParsableCommand {
                     kind: "the renewer of", id: "on \(host ?? "this machine"): \(parts)", name: group, path: "",
                     idKey: "", notice: notice
                 )
-                FileUsers.warn(aboutSitesOf: Set(try setup.sites().map(\.key)))
+                FileUsers.warnings(aboutSitesOf: Set(try setup.sites().map(\.key))).forEach(Output.note)
                 try deletion.confirm([thing], when: "", options)
                 try setup.remove()
             }

@@ -19,7 +19,7 @@ struct SiteRemove: ParsableCommand {
 
     @OptionGroup var options: ConnectionOptions
     @OptionGroup var subject: SiteArgument
-    @Flag(help: "Remove the site although web servers use it, or might.")
+    @Flag(help: "Remove the site although web servers or other programs use it, or might.")
     var force: Bool = false
     @Flag(help: "Succeed if there is no such site.")
     var ifExists: Bool = false
@@ -47,7 +47,7 @@ struct SiteRemove: ParsableCommand {
         change.nginx = nginx
         try change.run(asJSON: options.json) {
             try SiteRelease($0, sites: [name], for: .removal, reportingWith: options)
-                .refusingHazards(without: deletion.yes && !force ? "--force" : nil)
+                .refusingHazards(without: change.isUnattended && !force ? "--force" : nil)
         }
     }
 
@@ -74,7 +74,9 @@ struct SiteRemove: ParsableCommand {
         if let site { fleet.syncThisMachine(for: site) }
         let isRecoverable: Bool = try kms.recovery(ofKey: key) == .scheduledDeletion
         try checkUnused(key, title: title, isFinal: !isRecoverable, kms)
-        FileUsers.warn(aboutSitesOf: [key])
+        let hazards = FileUsers.warnings(aboutSitesOf: [key])
+        if deletion.yes, !force, !hazards.isEmpty { throw CommandFailure(hazards: hazards, acceptedBy: "--force") }
+        hazards.forEach(Output.note)
         let change: KeyChange = isRecoverable ? .scheduleDeletion(seconds: ScheduledDeletion.defaultDelay) : .delete
         // The chain is last, so that a repeat finds an interrupted removal.
         let names: [String] = [key, kms.certificateName(ofKey: key) ?? key].unique
