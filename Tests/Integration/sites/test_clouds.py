@@ -200,7 +200,7 @@ def test_a_whole_life_with_the_printed_policies(web, backend, binaries, nginx_mo
 
     outdated = chain_file.read_bytes()
     if kind(backend) == "aws":
-        assert f"nginx sync --site {HOST} --key NEW" in kmsctl(web, "site", "rotate", HOST, *as_admin, code=5)
+        assert "For a new key, add --key NEW" in kmsctl(web, "site", "rotate", HOST, *as_admin, code=5)
     kmsctl(web, *advised(adoption, "kmsctl key (?:rotate|generate)"), *as_admin)
     restart(web, second)
     with web.traffic():

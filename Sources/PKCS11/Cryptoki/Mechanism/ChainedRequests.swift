@@ -4,7 +4,7 @@ internal import KMSModel
 internal import KMSSupport
 internal import OpenSSLCrypto
 
-/// ECB, CBC or CTR in parts, as single requests: each begins with the IV or counter at which the last one has ended.
+/// Multi-part ECB, CBC or CTR, as single requests: each begins with the IV or counter at which the last one has ended.
 ///
 /// A KMS's own multi-part operation would need two more requests, to start and to finish.
 final class ChainedRequests: CipherStream, @unchecked Sendable {
@@ -26,9 +26,12 @@ final class ChainedRequests: CipherStream, @unchecked Sendable {
     init?(_ direction: CipherDirection, _ cipher: Cipher, key: KeyID, at backend: any Backend) {
         guard case .symmetric(let type, let mode, let iv, _, _) = cipher, [.ecb, .cbc, .cbcNoPad, .ctr].contains(mode)
         else { return nil }
-        (self.direction, self.type, self.mode, self.iv, self.key, self.backend) = (
-            direction, type, mode, iv, key, backend
-        )
+        self.direction = direction
+        self.type = type
+        self.mode = mode
+        self.iv = iv
+        self.key = key
+        self.backend = backend
     }
 
     deinit {

@@ -90,11 +90,10 @@ package final class Observer {
         var count = 0
         // A small server gets the same result on a slow machine, unless its handshakes hang.
         var hasFailure = false
-        // The first handshake is alone, because a frozen server would let all of them wait.
-        var batchSize = 1
         var mayOverlap = true
         while !remaining.isEmpty, !deadline.isOver || (count < Self.minFullChecks && !hasFailure) {
-            let batch = remaining.prefix(batchSize)
+            // The first handshake is alone, because a frozen server would let all of them wait.
+            let batch = remaining.prefix(count > 0 && mayOverlap ? Self.concurrentHandshakes : 1)
             remaining.removeFirst(batch.count)
             var handshakes: [TLSProbe: Certificate] = [:]
             for seen in batch.map({ statuses[$0].observation }) where batch.count > 1 {
@@ -108,7 +107,6 @@ package final class Observer {
             }
             count += batch.count
             if !isComplete || hasFailure { mayOverlap = false }
-            batchSize = mayOverlap ? Self.concurrentHandshakes : 1
         }
         return (statuses, remaining.count)
     }

@@ -39,10 +39,10 @@ package enum KeyStore {
     package static func update(_ record: KeyRecord, in db: Database) throws {
         try checkName(record, in: db)
         try db.execute(
-            sql: "UPDATE sobject SET name = ?, group_id = ?, attributes = ?, ends = ?, default_id = ? WHERE kid = ?",
+            sql: "UPDATE sobject SET name = ?, group_id = ?, attributes = ?, ends = ? WHERE kid = ?",
             arguments: [
                 record.storedName, record.object.groupID, try json(record.object), try end(of: record.object),
-                try defaultID(of: record.object.pubKey), record.kid,
+                record.kid,
             ])
     }
 
