@@ -151,7 +151,7 @@ struct FortanixRequestTests {
         let certificate = #""name":"web","obj_type":"CERTIFICATE","value":"MAA=""#
         let found = try kms.expect(
             """
-            $list&with_metadata=true -> 200 [{"kid":"a",\(certificate),"state":"Deactivated","links":{"replacement":"b"}},
+            $list -> 200 [{"kid":"a",\(certificate),"state":"Deactivated","links":{"replacement":"b"}},
                 {"kid":"b",\(certificate),"custom_metadata":{"chain-notes":"acme",
                 "issuers-1":"-----BEGIN CERTIFICATE-----MAE=-----END CERTIFICATE-----"}}]
             """
@@ -161,7 +161,7 @@ struct FortanixRequestTests {
         #expect(found.first?.chainNotes == "acme" && found.last?.attributes == ["id": Array("b/1".utf8)])
         kms.expect(
             """
-            $list&with_metadata=true -> 200 [{"kid":"a","obj_type":"CERTIFICATE"}]
+            $list -> 200 [{"kid":"a","obj_type":"CERTIFICATE"}]
             POST /crypto/v1/keys/info?show_value=true {"kid":"a"} -> 503
             """, fails: .unavailable, "503"
         ) { try backend.objects() }
@@ -170,7 +170,7 @@ struct FortanixRequestTests {
     @Test func theListOfNamesHasOnlyUsablePrivateKeys() throws {
         try kms.expect(
             """
-            $list&with_metadata=true -> 200 [{"kid":"a","name":"web",$ec},{"kid":"b","name":"off",$ec,"enabled":false},
+            $list -> 200 [{"kid":"a","name":"web",$ec},{"kid":"b","name":"off",$ec,"enabled":false},
                 {"kid":"c","name":"public",$ec,"public_only":true},{"kid":"d","name":"aes","obj_type":"AES"},
                 {"kid":"e","name":"other",$ec,"custom_metadata":{"pkcs11-label":"web"}}]
             $list&start=e -> 200 []
@@ -178,18 +178,16 @@ struct FortanixRequestTests {
         ) { try backend.names() }
     }
 
-    @Test func aListingEndsWithItsFirstPageOnlyIfThatHasAllThatTheKMSCounts() throws {
-        func first(of count: Int) -> String {
-            #"$list&with_metadata=true -> 200 {"metadata":{"total_count":\#(count)},"items":[{"kid":"a","name":"web",$ec}]}"#
-        }
-        try kms.expect(first(of: 1), returns: ["web"]) { try backend.names() }
-        try kms.expect(first(of: 2) + "\n$list&start=a -> 200 []", returns: ["web"]) { try backend.names() }
+    @Test func onlyKmsdsListingEndsWithAShortPage() throws {
+        let page = #"[{"kid":"a","name":"web",$ec}]"#
+        try kms.expect("$list -> 200 [1] \(page)", returns: ["web"]) { try backend.names() }
+        try kms.expect("$list -> 200 \(page)\n$list&start=a -> 200 []", returns: ["web"]) { try backend.names() }
     }
 
     @Test func aRepeatedPageFailsTheListing() {
         let page = "[" + (100..<200).map { #"{"kid":"\#($0)","obj_type":"AES"}"# }.joined(separator: ",") + "]"
         kms.expect(
-            "$list&with_metadata=true -> 200 \(page)\n$list&start=199 -> 200 \(page)", fails: .protocolViolation,
+            "$list -> 200 \(page)\n$list&start=199 -> 200 \(page)", fails: .protocolViolation,
             "pagination"
         ) { try backend.names() }
     }

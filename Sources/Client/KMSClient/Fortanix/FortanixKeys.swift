@@ -70,17 +70,16 @@ extension FortanixDSM {
     {
         let size = size ?? FortanixDSM.pageSize
         var path = "/crypto/v1/keys?limit=\(size)&sort=kid:asc&show_pub_key=true&show_kcv=true" + filter
-        if filter.isEmpty, page == nil { path += "&with_metadata=true" }
         if let page { path += "&start=" + PercentCoding.encode(page.text.utf8) }
         var request = HTTPRequest(.get, path)
-        if filter.hasPrefix("&pkcs11_id=") { request.wantedHeader = PKCS11Metadata.defaultIDsHeader }
+        request.wantedHeader = PKCS11Metadata.defaultIDsHeader
         let isSearch = !filter.isEmpty && page == nil
         let response = try session.perform(&request, doing: "list keys", deadline: deadline) {
             isSearch && FortanixKeyList.isEmpty($0)
         }
-        if request.wantedHeader != nil { hasDefaultIDs.withLock { [response] in $0 = response.wantedHeader != nil } }
-        let list = try WireJSON.decode(FortanixKeyList.self, response, doing: "list keys")
-        let entries = list.entries
+        let isKmsd = response.wantedHeader != nil
+        hasDefaultIDs.withLock { $0 = isKmsd }
+        let entries = try WireJSON.decode(FortanixKeyList.self, response, doing: "list keys").entries
         // The last ID is the next cursor. If it does not advance, the listing never ends.
         let bounds = [entries.first?.kid, entries.last?.kid].compactMap { $0?.lowercased() }
         if let page, bounds.contains(where: { $0 <= page.text.lowercased() }) {
@@ -91,9 +90,9 @@ extension FortanixDSM {
             }
             return ([], nil)
         }
-        // A KMS may allow less per page than was asked for. So a listing ends with an empty page, unless the first has as
-        // many as the KMS has counted, or a search has found few.
-        let hasAll = entries.count < size && entries.count == list.totalCount
+        // DSM may allow less per page than was asked for. So its listing ends with an empty page, unless a search has
+        // found few.
+        let hasAll = isKmsd && entries.count < size
         let isEnd = hasAll || (!filter.isEmpty && entries.count < FortanixDSM.smallestPage)
         return (entries, isEnd ? nil : entries.last?.kid.map { PageToken($0) })
     }
@@ -197,11 +196,9 @@ struct FortanixKeyList: Decodable {
         }
     }
 
-    private enum CodingKeys: String, CodingKey { case items, metadata }
+    private enum CodingKeys: String, CodingKey { case items }
 
     let entries: [Entry]
-    /// Of all objects that the caller sees.
-    private(set) var totalCount: Int?
 
     /// Decodes only a short response, because one with a key is longer.
     static func isEmpty(_ response: HTTPResponse) -> Bool {
@@ -211,7 +208,6 @@ struct FortanixKeyList: Decodable {
     init(from decoder: any Decoder) throws {
         if let container = try? decoder.container(keyedBy: CodingKeys.self) {
             entries = try container.decode([Entry].self, forKey: .items)
-            totalCount = (try? container.decode(SobjectPage.Metadata.self, forKey: .metadata))?.totalCount
         } else {
             entries = try decoder.singleValueContainer().decode([Entry].self)
         }

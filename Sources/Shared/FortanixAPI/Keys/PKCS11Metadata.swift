@@ -8,7 +8,8 @@ package enum PKCS11Metadata {
     package static var publicLabel: String { "pkcs11-public-label" }
     /// Marks a pair whose public key a program has destroyed.
     package static var hiddenPublicKey: String { "pkcs11-public-hidden" }
-    /// kmsd's response header for a search that has also covered the IDs which follow from public keys.
+    /// kmsd's response header for a list of keys. It says that searches cover the IDs which follow from public keys, and
+    /// that only the last page is short.
     package static var defaultIDsHeader: String { "pkcs11-default-ids" }
 }
 

@@ -67,7 +67,7 @@ struct KeyController {
                 return part
             }
         }
-        if query.pkcs11ID != nil, let name = HTTPField.Name(PKCS11Metadata.defaultIDsHeader) {
+        if let name = HTTPField.Name(PKCS11Metadata.defaultIDsHeader) {
             response.headers[name] = "1"
         }
         return response
