@@ -40,15 +40,26 @@ package struct SecretText: Sendable {
     package var hasWrapping: Bool { SecretText.unwrapped(secret).count < secret.count }
 
     static func unwrapped(_ secret: Secret) -> Secret {
-        var text = secret.text.unicodeScalars.drop(while: \.properties.isWhitespace)
-        while text.last?.properties.isWhitespace == true { text.removeLast() }
-        // Languages pair their typographic marks in many ways.
-        if text.count > 2, let first = text.first, let last = text.last, first.properties.isQuotationMark,
-            last.properties.isQuotationMark, first == last || !(first.isASCII || last.isASCII)
-        {
-            text = text.dropFirst().dropLast()
+        // Neither a String nor an array that has grown can be wiped.
+        var scalars: [Unicode.Scalar] = []
+        scalars.reserveCapacity(secret.count)
+        defer { scalars.withUnsafeMutableBytes { Secret.wipe($0) } }
+        return secret.withBytes { bytes in
+            _ = transcode(bytes.makeIterator(), from: UTF8.self, to: UTF32.self, stoppingOnError: false) {
+                scalars.append(Unicode.Scalar($0) ?? "?")
+            }
+            var text = scalars.drop(while: \.properties.isWhitespace)
+            while text.last?.properties.isWhitespace == true { text = text.dropLast() }
+            // Languages pair their typographic marks in many ways.
+            if text.count > 2, let first = text.first, let last = text.last, first.properties.isQuotationMark,
+                last.properties.isQuotationMark, first == last || !(first.isASCII || last.isASCII)
+            {
+                text = text.dropFirst().dropLast()
+            }
+            let before = scalars[..<text.startIndex].reduce(0) { $0 + UTF8.width($1) }
+            let after = scalars[text.endIndex...].reduce(0) { $0 + UTF8.width($1) }
+            return Secret(UnsafeRawBufferPointer(rebasing: bytes.dropFirst(before).dropLast(after)))
         }
-        return Secret(String(text))
     }
 
     /// Why the content of a file is none that could be set; nil: it could.
