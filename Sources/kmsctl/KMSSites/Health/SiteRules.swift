@@ -197,6 +197,8 @@ struct SiteRules {
                 CommandFailure(
                     .unreachable, cause, remedy: "Check `listen` and `server_name` in its block, and reload NGINX.")
             )
+        // A reload would give the block's clients a certificate that they reject.
+        case .other where names()?.kind == .wrongName, .notLoaded where names()?.kind == .wrongName: return nil
         case .other, .notLoaded, .reloadRejected:
             return finding(.notServed, .unreachable, cause, "Reload NGINX, and see its error log.")
         case .handshakeFailed:
