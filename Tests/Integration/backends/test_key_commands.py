@@ -225,7 +225,7 @@ def test_a_first_certificate_for_another_key_is_refused(kmsctl, name, tmp_path):
     kmsctl.generate(name)
     (tmp_path / "other.crt").write_bytes(pem((ca := make_ca()).issue("other.example.com", make_key())))
     command = ["cert", "import", f"{name}-cert", "--manageable", "--file"]
-    assert "not a certificate for the key" in kmsctl(*command, tmp_path / "other.crt", status=1)
+    assert "not a certificate for the key" in kmsctl(*command, tmp_path / "other.crt", code=1)
     kmsctl(*command, kmsctl.issue(name, ca, HOST))
     deploy(kmsctl, name, tmp_path / "site.pem")
 

@@ -192,9 +192,10 @@ def test_a_revoked_credential_is_named_and_its_successor_works(serve, kms, way, 
     assert code != 0 and kms.CAUSES["credential"] in report, report
     kms.restore_credential()
     # kmsd delays the logins of an app after failed ones.
-    wait_until(lambda: site.doctor()[0] == 0, "doctor's login")
+    wait_until(lambda: "the KMS accepts" in site.doctor()[1], "doctor's login")
     site.nginx.reload()
     site.check()
+    assert site.doctor()[0] == 0
 
 
 @pytest.mark.parametrize("way, is_named", SETUPS)

@@ -33,10 +33,11 @@ user update invited@x --remove-group other --enable-login
 password --user invited@x --password-file {password}
 password --current-password-file {admin_password} --password-file {admin_password}
 app create till --group shop=SIGN --description d
-app create till --group shop=SIGN --if-not-exists
+app create till --group shop=SIGN --if-not-exists --settings {folder}/till.conf
 app list
 server add web1 --group sites --output {folder}/web1.kms --valid-for 2h --server-endpoint https://kms.example.com
 server add till --reuse-app --output {folder}/till.kms
+server add web2 --group sites --settings {folder}/web2.conf
 server list
 server remove web1 --yes
 server remove web1 --yes --if-exists
@@ -44,6 +45,8 @@ app update till --group other=SIGN --default-group other --address 10.0.0.0/8 --
 app update till --group other=ALL --remove-group shop --address any --enable-login
 app show-key till --output {folder}/api-key
 app reset-key till --keep-old 1h --output {folder}/api-key
+app reset-key till --settings {folder}/till.conf
+app show-key till --settings {folder}/till.conf
 key generate a --type rsa --size 2048 --operations SIGN,DECRYPT --exportable --manageable --group shop
 key generate b --type ec --curve P-384 --group shop --id 01 --description d --if-not-exists
 key import c --file {folder}/ca.pfx --passphrase-file {password} --cert-name c-cert --group shop --id 02 --description d
@@ -94,6 +97,8 @@ logout
 ELSEWHERE = ("agent", "audit --follow", "config", "help", "doctor --nginx-conf", "doctor --key-file")
 # These need a CA or a second KMS. The tests in backends run them through the proxy.
 ELSEWHERE += ("cert renew", "cert list", "cert export", "cert rollback", "cert revoke", "key copy", "nginx")
+# These send what `nginx adopt` and `nginx sync` do.
+ELSEWHERE += ("service",)
 # These need a CA too. sites/fleet runs them through the proxy.
 ELSEWHERE += ("renewer", "site add", "site renew", "site rotate", "site remove")
 # This one finds its site as `site renew` does, and then asks only the CA.

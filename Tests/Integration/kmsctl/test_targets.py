@@ -100,6 +100,7 @@ COMMANDS = {
 OFFLINE_COMMANDS = {"config check", "help", "nginx remove"}
 # These need an NGINX with sites, and resolve their target as `agent deploy` does. sites/adoption runs them.
 OFFLINE_COMMANDS |= {"nginx adopt", "nginx check", "nginx status", "nginx sync", "nginx delete-key-files"}
+OFFLINE_COMMANDS |= {"nginx blocks", "service add", "service list", "service remove"}
 # It has only the endpoint and the credential that `renewer setup` has saved.
 OFFLINE_COMMANDS |= {"renewer run"}
 FOR_EVERY_BACKEND = {name for name in COMMANDS if name.startswith(("key", "cert", "agent", "doctor", "site"))}

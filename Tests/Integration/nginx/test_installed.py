@@ -27,7 +27,8 @@ certificate = "www-tls-cert"
 AGENT = r"""
 kmsctl key import www-tls-key --file www.key --group web --exportable
 kmsctl cert import www-tls-cert --file www.crt --group web
-kmsctl app update web1 --group web=SIGN,EXPORT
+kmsctl app create tls-agent --group web=EXPORT
+kmsctl app show-key tls-agent --output /etc/kms-pkcs11/agent-key
 useradd --system --shell /usr/sbin/nologin kms-agent
 cp /usr/local/share/kms-pkcs11/systemd/kms-agent-files.service /etc/systemd/system/
 sed -i 's/listen 443/listen 4443/' /etc/nginx/conf.d/www.conf
@@ -129,7 +130,7 @@ def test_the_vendors_configuration_is_not_hidden(reader, left):
         if left:
             machine.write(ours, left)
         assert f"Read from {vendors}." in reader.shell("kmsctl config check")
-        pin = tomllib.loads(machine.read("/etc/kms-pkcs11/kms-pkcs11.conf"))["api_key"]
+        pin = tomllib.loads(machine.read("/root/ours"))["api_key"]
         assert "www-example-com" in as_nobody(reader, "pkcs11-tool", "--module", MODULE, "--login", "--pin", pin, "-O")
     finally:
         machine("mv", "/root/ours", ours)

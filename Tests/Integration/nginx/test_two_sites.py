@@ -22,7 +22,8 @@ def other_key_file(kms, tmp_path):
     kms.run_kmsctl("app", "show-key", NAME, "--output", tmp_path / "other-key")
     kms.run_kmsctl("key", "generate", NAME, "--type", "ec", "--group", NAME)
     yield tmp_path / "other-key"
-    for kind in ("key", "app", "group"):
+    kms.run_kmsctl("key", "delete", NAME, "--yes", "--now")
+    for kind in ("app", "group"):
         kms.run_kmsctl(kind, "delete", NAME, "--yes")
 
 

@@ -50,8 +50,8 @@ def test_updates(reader):
     install_nginx(reader, "1.22")
     assert "delete its `load_module` line" in reader.shell("! kmsctl status")
     output = reader.shell("sed -i /load_module/d /etc/nginx/nginx.conf; kmsctl nginx adopt --yes")
-    assert "blocks a worker" in output
+    assert "/1.22.1/ngx_kms_pause_module.so" in output
     reader.shell("systemctl restart nginx; kmsctl nginx check")
 
     # The module can also be added after an adoption.
-    reader.shell(f"{BUILD}sed -i '1i {line}' /etc/nginx/nginx.conf; {CHECK}")
+    reader.shell(f"{BUILD}sed -i -e '1i {line}' -e /load_module/d /etc/nginx/nginx.conf; {CHECK}")

@@ -149,7 +149,7 @@ def test_adoption_renewal_update_restart_and_undo(web):
         mv {MARKERS} {old}; sed -i 's|{MARKERS}|{old}|' /etc/nginx/kms/acme-challenge.inc; systemctl restart nginx
     """)
     assert "challenges" not in web("kmsctl nginx status || :")
-    web(f"kmsctl nginx sync; kmsctl nginx sync; test ! -e {old}")
+    web(f"kmsctl nginx sync; kmsctl nginx sync; grep -q {MARKERS} /etc/nginx/kms/acme-challenge.inc")
 
     web.reboot()
     web(f"{LOGIN} /var/lib/kmsd/data/ca.pem")

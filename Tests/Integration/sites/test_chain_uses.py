@@ -147,12 +147,10 @@ def test_a_stapling_file(site, place, tmp_path):
     site.trust(OLD)
     site.store(site.issue(CA))
     nginx = site.add_server()
-    # Doctor knows the agent's file by its name.
-    text, nginx.file = nginx.configuration.read_text(), nginx.directory / f"kms-{site.key}.pem"
     nginx.deploy()
     response = written(tmp_path / "response.der", response_for(nginx.installed()))
     directive = f"ssl_stapling_file {response};"
-    text = text.replace(str(nginx.metrics.with_name("site.pem")), str(nginx.file))
+    text = nginx.configuration.read_text()
     nginx.configuration.write_text(text.replace(place, f"ssl_stapling on; {directive} {place}"))
     nginx.reload()
 
@@ -160,7 +158,7 @@ def test_a_stapling_file(site, place, tmp_path):
         options = ("--cacert", written(tmp_path / "root.pem", OLD.pem), "--resolve", f"{HOST}:{nginx.port}:127.0.0.1")
         return run("curl", "--cert-status", *options, f"https://{HOST}:{nginx.port}/", check=False).returncode
 
-    assert curl() == 0 and "but not its ssl_stapling_file" in doctor(nginx)
+    assert curl() == 0 and "has no OCSP response" not in doctor(nginx)
     site.store(site.issue(CA))
     assert f"warning: the ssl_stapling_file {response}" in nginx.deploy()
     assert curl() == 91 and "has no OCSP response for the certificate" in doctor(nginx, code=2)

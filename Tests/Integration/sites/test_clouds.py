@@ -204,7 +204,7 @@ def test_a_whole_life_with_the_printed_policies(web, backend, binaries, nginx_mo
     kmsctl(web, *advised(adoption, "kmsctl key (?:rotate|generate)"), *as_admin)
     restart(web, second)
     with web.traffic():
-        moved = kmsctl(web, *advised(adoption, "kmsctl nginx sync --site")) if kind(backend) == "aws" else web("sync")
+        moved = kmsctl(web, *advised(adoption, "kmsctl site rotate")) if kind(backend) == "aws" else web("sync")
     assert web.served().public_key() != first.public_key() and web("sync") == ""
     restart(second)
     follow(second)
@@ -229,7 +229,7 @@ def test_a_whole_life_with_the_printed_policies(web, backend, binaries, nginx_mo
     restart(web, second)
 
     if kind(backend) == "aws":
-        kmsctl(web, *advised(adoption, "kmsctl nginx sync --site"))
+        kmsctl(web, *advised(adoption, "kmsctl site rotate"))
         kmsctl(web, *advised(moved, "kmsctl key disable"), "--yes", *as_admin)
         # These servers are late, so their key no longer signs.
         follow(second, third)
@@ -272,7 +272,7 @@ def test_aws_with_the_manuals_policy_for_single_keys(web, backend, tmp_path):
     assert aws.operations["CreateKey"] == created + 2 and all(map(web.uses_kms, names))
 
     # The site has a CA without ACME.
-    generate, move = advised(output, "kmsctl key generate"), advised(output, "kmsctl nginx sync --site")
+    generate, move = advised(output, "kmsctl key generate"), advised(output, "kmsctl site rotate")
     key = json.loads(kmsctl(web, *generate, "--json", *as_admin))["kid"]
     assert "kms:DescribeKey" in kmsctl(web, *move, code=1)
     own["Statement"].append(own["Statement"][0] | {"Resource": f"arn:aws:kms:{REGION}:{OWN_ACCOUNT}:key/{key}"})

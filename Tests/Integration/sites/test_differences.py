@@ -124,8 +124,11 @@ def test_a_reference_that_nginx_has_not_loaded(web, backend, binaries, command):
     wait_until(lambda: old_workers.isdisjoint(web.nginx.workers()), "the end of the reload")
     web.add_site(files=(file, file))
     assert "has not loaded the key reference" in web("check", code=3) and not web.uses_kms()
-    assert "deployed" in (web("sync") if command == "sync" else output_of(run(*deploy, env=web.env)))
-    assert web.uses_kms() and web("sync") == "" and web.reloads() == 2
+    if command == "agent":
+        assert "deployed" in output_of(run(*deploy, env=web.env)) and web.uses_kms()
+    # Sync takes over the agent's file.
+    assert "kms/www.pem. Update any template" in web("sync")
+    assert web.uses_kms() and web("sync") == "" and web.reloads() == 2 + (command == "agent")
 
 
 @backends("openbao", "vault", *VERSIONED)
@@ -169,8 +172,8 @@ def test_sync_returns_to_the_key_of_a_restored_backup(renewed, pebble, has_same_
     issued = pebble.issued()
     web.restore_kms()
     assert web.status()["state"] == "key-missing"
-    web("sync")
-    assert web.served().public_key() == first.public_key() and web("sync") == ""
+    output = web("sync", code=2)
+    assert "[former-key]" in output and web.served().public_key() == first.public_key()
     assert (web.served() == first) == (pebble.issued() == issued) == has_same_ca
 
 
@@ -326,4 +329,4 @@ def test_a_seeded_sequence_of_events(renewed, pebble):
         before = web.snapshot(), web.reloads(), pebble.issued()
         web("sync")
         assert (web.snapshot(), web.reloads(), pebble.issued()) == before, name
-    assert failed == {"disable_key", "restore_template", "reject_reload", "outage"}
+    assert failed == {"disable_key", "restore_backup", "restore_template", "reject_reload", "outage"}

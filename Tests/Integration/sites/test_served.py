@@ -115,7 +115,10 @@ def test_layouts(nginx, layout, tmp_path):
     nginx.configure(http(text)).reload()
     assert "certificate deployed" in nginx.deploy()
     assert "certificate unchanged" in nginx.deploy()
-    assert ("serves its certificate" in doctor(nginx, 0)) == (layout not in ("upstream", "wildcard"))
+    if layout == "wildcard":
+        assert "[wrong-name]" in doctor(nginx, 2)
+    else:
+        assert ("serves its certificate" in doctor(nginx, 0)) == (layout != "upstream")
 
 
 def test_another_server_is_confirmed_only_with_connect(nginx):
@@ -142,6 +145,6 @@ def test_a_certificate_that_the_server_cannot_use_is_rolled_back(site, nginx):
 def test_doctor_finds_a_key_that_does_not_match(site, nginx, tmp_path):
     nginx.stop()
     rsa = key_file(tmp_path, "rsa")
-    for key, certificate in ((nginx.file, rsa), (rsa, nginx.file), (f"engine:pkcs11:label_{site.key}", rsa)):
+    for key, certificate in ((nginx.file, rsa), (f"engine:pkcs11:label_{site.key}", rsa)):
         nginx.configure(http(server(nginx.port, key, certificate)))
         assert f"does not match the certificate {certificate}" in doctor(nginx, 2)

@@ -22,11 +22,11 @@ def web(binaries, nginx_module, backend, tmp_path):
         yield host
 
 
-def adopt(web, files=None):
+def adopt(web, files=None, code=0):
     web.add_site(files=files)
     web.start()
     web.adopt(web.enroll(), "--no-timer", "--no-renewal")
-    web("sync")
+    web("sync", code=code)
 
 
 def status(web, *options):
@@ -48,7 +48,8 @@ def back_up(web, file):
 
 def test_a_bought_certificate_and_its_backup(web):
     adopt(web)
-    assert levels(web) == dict(serving="ok", restart="ok", renewal="unknown", failover="ok", backup="warning")
+    expected = dict(serving="ok", restart="ok", renewal="unknown", failover="ok", backup="warning", access="warning")
+    assert levels(web) == expected
     assert output_of(status(web, "--quiet")) == ""
     assert back_up(web, web.folder / "backup") == "warning"
     copy = shutil.copy(web.kms.data / "master.key", web.folder)
@@ -63,6 +64,7 @@ def test_a_bought_certificate_and_its_backup(web):
     assert "the last backup has failed" in output_of(status(web, "--quiet"))
     assert back_up(web, web.folder / "backup") == "ok"
     assert run(web.binaries.kmsd, "backup", "--data", web.kms.data, web.folder / "backup", check=False).returncode
+    web("delete-key-files", "--yes")
     assert len(output_of(status(web)).splitlines()) == 7
     del web.env["SSL_CERT_FILE"]
     assert levels(web)["serving"] == "unknown"
@@ -75,7 +77,7 @@ def test_a_block_that_no_handshake_selects(web):
     named = block.read_text()
     block.write_text(named.replace(f"server_name {HOST};", ""))
     web.nginx.reload()
-    assert "Give the block a server_name" in output_of(status(web))
+    assert "Check `listen` and `server_name` in its block" in output_of(status(web))
     block.write_text(named)
     web.nginx.reload()
     assert levels(web)["serving"] == "ok"
@@ -85,7 +87,7 @@ def test_two_of_ninety_days(web):
     key = make_key()
     files = web.pair(HOST, key=key)
     files[1].write_bytes(pem(web.ca.issue(HOST, key, begin=NOW - 88 * DAY, end=NOW + 2 * DAY)))
-    adopt(web, files)
+    adopt(web, files, code=2)
     assert (web.status()["state"], levels(web)["renewal"]) == ("overdue", "failure")
     web.kms.run_kmsctl("key", "rotate", web.sites()[0]["key"], "--yes")
     assert (web.status()["state"], web.doctor().returncode) == ("overdue", 2)

@@ -208,6 +208,6 @@ def without_root(kmsctl, folder):
     if os.geteuid() != 0:
         return kmsctl
     wrapper = folder / "kmsctl-without-root"
-    wrapper.write_text(f'#!/bin/sh\nexec unshare --map-user=65534 --map-group=65534 {kmsctl} "$@"\n')
+    wrapper.write_text(f'#!/bin/sh\nexec /usr/bin/unshare --map-user=65534 --map-group=65534 {kmsctl} "$@"\n')
     wrapper.chmod(0o755)
     return wrapper

@@ -28,7 +28,7 @@ def test_an_expiry_is_visible_before_and_after(slot, www):
     assert "www expires at" not in slot.kmsctl("doctor")
     expire(www, 2)
     date = slot.json("key show www")["deactivation_date"]
-    assert date in slot.kmsctl("key list --all") and f"www expires at {date}" in slot.kmsctl("doctor")
+    assert date in slot.kmsctl("key list --all") and f"www expires at {date}" in slot.kmsctl("doctor", fails=True)
     assert_signs(host := slot.host(), www)
     assert host.log().count(f'warning: key "www" expires at {date}') == 1
     expire(www, -1)

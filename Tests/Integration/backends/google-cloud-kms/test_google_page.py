@@ -165,5 +165,5 @@ def test_renewal(google, slot, authority):
             slot.kmsctl(*renew[:3], "--state", slot.folder / "acme", *options, *renew[3:])
             google.machine.permissions = SIGNER_VERIFIER
             slot.kmsctl(*deploy, "--test-command", "true", "--reload-command", "true")
-            certificate = x509.load_pem_x509_certificate((slot.folder / f"kms-{KEY}.pem").read_bytes())
+            certificate = x509.load_pem_x509_certificate((slot.folder / "www.pem").read_bytes())
             assert certificate.public_key() == google.versions(KEY)[version].secret.public_key()

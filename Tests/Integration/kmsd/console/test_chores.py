@@ -165,7 +165,7 @@ def test_who_signed(browser, kms):
 
 
 def test_what_an_update_changed(visitor, kms):
-    app = kms.json("app", "create", 'x": a from b to c', "--group", kms.group)["app_id"]
+    app = kms.json("app", "create", 'x": a from b to c', "--group", f"{kms.group}=ALL")["app_id"]
     change = {"enabled": False, "description": "<b>sobject; a from 1 to 2", "mod_groups": {kms.group_id: ["SIGN"]}}
     kms.ask("PATCH", f"/sys/v1/apps/{app}", change)
     visitor.go(f"audit?object={app}", "Audit Log")

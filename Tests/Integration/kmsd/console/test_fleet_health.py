@@ -64,7 +64,8 @@ def test_a_failed_backup(visitor, kms, tmp_path):
 
 def test_status_has_the_same_findings(fleet, visitor, kms):
     fleet.add_site("shop.example.com")
-    fleet.add_server("web1").report(second_kms=[{"endpoint": "https://kms2", "problem": "it cannot sign"}])
+    reported = {"question": "failover", "level": "failure", "subjects": [], "detail": "kms2 cannot sign"}
+    fleet.add_server("web1").report(findings=[reported])
     expect_overview(visitor, "1 server reports a failure.", "1 site has no renewer.")
     answers = json.loads(kms.run_kmsctl("status", "--json", check=False).stdout)["answers"]
     problems = [one for answer in answers for one in answer["findings"] if one["level"] in ("warning", "failure")]

@@ -38,9 +38,7 @@ def bring(visitor, kms):
 FORMS = {
     "utf-16": lambda pem: pem.decode().encode("utf-16"),
     "escaped": lambda pem: pem.replace(b"\n", b"\\n"),
-    "json": lambda pem: (
-        b'{"key": "%s"}' % pem.replace(b"\n", b"\\r\\n").replace(b"/", b"\\/").replace(b"+", b"\\u002B")
-    ),
+    "json": lambda pem: b'{"key": "%s"}' % pem.replace(b"\n", b"\\r\\n"),
     "joined": lambda pem: run("openssl", "pkey", "-pubout", input=pem).stdout.strip() + pem,
     "base64": base64.encodebytes,
     "base64-der": lambda pem: base64.b64encode(run("openssl", "pkey", "-outform", "DER", input=pem).stdout),

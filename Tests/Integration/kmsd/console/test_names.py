@@ -31,7 +31,7 @@ def named(kms):
     apps = [kms.ask("POST", "/sys/v1/apps", {"name": name, "add_groups": [group]})["app_id"] for name in NAMES]
     yield group
     for kid in keys:
-        kms.read("DELETE", f"/crypto/v1/keys/{kid}")
+        kms.read("DELETE", f"/crypto/v1/keys/{kid}?now=true")
     for app in apps:
         kms.read("DELETE", f"/sys/v1/apps/{app}")
     kms.read("DELETE", f"/sys/v1/groups/{group}")

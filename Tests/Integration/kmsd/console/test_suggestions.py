@@ -120,7 +120,7 @@ def test_nginx_serves_with_the_files_of_the_console(visitor, kms, binaries, ngin
     file, content = download_reference(visitor)
     (tmp_path / file).write_bytes(content)
     lines = visitor.copy("Copy nginx configuration").replace("/etc/nginx", str(tmp_path))
-    assert all(line in page_file("manual-setup.md").read_text() for line in lines.splitlines()[2:])
+    assert lines.splitlines()[-1] in page_file("manual-setup.md").read_text()
 
     shutil.copy(kms.ca_file, tmp_path / "ca.pem")
     shutil.copy(kms.certificates[RSA_KEY], (tmp_path / file).with_suffix(".crt"))

@@ -149,6 +149,10 @@ def test_stopping_a_key(visitor, kms, verb, every):
     dialog.locator("button.danger").click()
     expect(dialog).to_have_count(0)
     assert site.signs() == [not every, not every, False]
+    if verb == "Delete":
+        # The list hides a deleted version, so the one before it stands for the key.
+        expect(page.locator(f"tbody a[href$='{site.versions[1]}']")).to_have_count(0 if every else 1)
+        return
     expect(page.get_by_text("older version active")).to_have_count(0 if every else 1)
     visitor.go(f"keys/{site.versions[-1]}", site.name)
     expect(page.get_by_text("can still sign")).to_have_count(0 if every else 1)

@@ -58,7 +58,8 @@ def test_status_warns_until_the_current_copy_has_passed(kms):
     assert "test-backup with your copy of the master key" in kmsd(kms, "restore", "--master-key-file=old.key", "old")
     kms.start()
     assert warns(kms)
-    assert "has another master key" in prove(kms, "new", "new.key") and warns(kms)
+    # The restore has repeated the rotation.
+    assert "is the current master key" in prove(kms, "new", "new.key") and not warns(kms)
 
 
 def test_wrong_files(kms, tmp_path):

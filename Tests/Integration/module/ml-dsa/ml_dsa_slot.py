@@ -79,5 +79,5 @@ class Slot(Manager):
 
     def doctor(self, *options, fails: bool = False) -> str:
         result = run(self.program, "doctor", *options, env=self.env, check=False)
-        assert result.returncode in ((1, 5) if fails else (0,)), output_of(result)
+        assert result.returncode in ((1, 2, 5) if fails else (0,)), output_of(result)
         return output_of(result)

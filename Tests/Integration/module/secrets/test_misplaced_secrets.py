@@ -86,6 +86,7 @@ COMMANDS = [
     "kmsctl doctor --key-file=@",
     "kmsctl doctor --nginx-conf=@",
     "kmsctl nginx adopt @",
+    "kmsctl service add postfix --site=a.example.com --server-file=@",
     "kmsctl nginx sync --nginx-conf=@",
     "kmsctl config check -- @",
     f"{INIT} --admin-password-file=@",
@@ -125,6 +126,7 @@ OTHERS = """
     audit.archive_days audit.archive_megabytes audit.database_megabytes audit.flush audit.keep_days
     audit.forward audit.management_days console.enabled
     console.idle_seconds console.listen data listen metrics.listen metrics.public standby tls.certificate tls.names
+    --cert-file --settings
     --chain-file --csr --hosts-file --metrics-file --nginx-ca-file --output MODULE_PATH OPENSSL_CONF KMSCTL_OPTIONS_FILE
     ACME_DNS_STORAGE_PATH EXEC_PATH BAO_TOKEN_PATH LEGO_PATH KMS_PKCS11_CA_CERTS_FILE serial_number
 """.split()

@@ -95,9 +95,7 @@ def test_a_restored_kms(nginx, kms, tmp_path):
     shutil.rmtree(kms.data)
     shutil.copytree(tmp_path / "backup", kms.data)
     kms.start()
-    assert len(failures(nginx)) == 2
-    kms.run_kmsctl("app", "show-key", app, "--output", api_key_file(nginx))
-    nginx.reload()
+    # kmsd repeats the replacement of the API key.
     assert failures(nginx) == []
 
 

@@ -80,7 +80,8 @@ class Machine:
         assert self.web.uses_kms() and (self.root / f"{pid_file}.kms").exists()
         workers = self.workers()
         assert self.kmsctl("nginx", "sync") == "" and self.workers() == workers
-        report = self.kmsctl("doctor")
+        # With KMS_PKCS11_CONF, doctor checks NGINX only on request.
+        report = self.kmsctl("doctor", "--nginx-conf", f"/{configuration}/nginx.conf")
         assert f"/{configuration}/nginx.conf loads" in report and "not running" not in report
         self.kmsctl("nginx", "adopt", "--undo", "--yes")
         assert snapshot() == before and not self.web.uses_kms()

@@ -68,7 +68,7 @@ def test_a_name_that_is_added_to_the_block(web):
     assert "the last proven order was on" in kmsctl(web, "status", "--json")
     block = web.root / "sites" / HOST
     block.write_text(block.read_text().replace("server_name", "server_name new.example.com"))
-    kmsctl(web, *advice(kmsctl(web, "status", code=2), "--domain"))
+    kmsctl(web, *advice(kmsctl(web, "status", code=2), "site add"))
     kmsctl(web, "status")
     web.served("new.example.com")
 

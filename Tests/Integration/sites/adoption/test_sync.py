@@ -57,8 +57,8 @@ def test_the_life_of_two_sites(web, pebble):
     web("sync")
     before = web.requests()
     assert web("sync") == ""
-    # The login, the listing, the version, the report and the logout.
-    assert web.requests() == before + 5
+    # The login, the listing, the group, the version, a handshake's signature, the report and the logout.
+    assert web.requests() == before + 7
     files[0].unlink()
     web("remove", HOST, "--yes")
     assert not metrics.exists() and not (web.root / "kms").exists()
@@ -91,14 +91,15 @@ def test_chains_from_a_renewal_machine(web, backend, binaries):
         admin("agent", "deploy", key, "--output", file, "--test-command=true", "--reload-command=true")
         web.add_site(f"{key}.test", (file, file))
     web.start()
-    assert web("sync") == ""
+    assert web("sync").count("Update any template") == 2 * len(keys)
+    reloads = web.reloads()
     first = [web.served(f"{key}.test") for key in keys]
     for key in keys[:2]:
         admin.store(key, admin.issue(key, web.ca, f"{key}.test"))
     broken = written(web.root / "sites/broken", b"nonsense;")
     assert web("sync", code=2).count("rolled back") == 2
     broken.unlink()
-    assert web("sync").count("deployed") == 2 and web.reloads() == 1
+    assert web("sync").count("deployed") == 2 and web.reloads() == reloads + 1
     assert [web.served(f"{key}.test") in first for key in keys] == [False, False, True]
 
 

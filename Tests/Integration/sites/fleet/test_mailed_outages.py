@@ -67,7 +67,8 @@ OUTAGES = {
     "an unknown directive and a restart": Outage("echo 'gzipp on;' >conf.d/new.conf" + RESTART),
     "a lost include and a restart": Outage("echo 'include gone.conf;' >conf.d/new.conf" + RESTART),
     "a stopped NGINX": Outage("systemctl stop nginx"),
-    "a killed NGINX": Outage("systemctl kill --signal=KILL nginx"),
+    # Without the stop, systemd would start it again.
+    "a killed NGINX": Outage("systemctl kill --signal=KILL nginx; systemctl stop nginx"),
     "a frozen NGINX": Outage("systemctl kill --signal=STOP nginx"),
     "a lost provider and a restart": Outage("mv /usr/local/lib/ngx_kms_pause_module.so /root" + RESTART),
     "a lost permission": Outage(kms="./permit VERIFY", undo="./permit SIGN"),

@@ -157,8 +157,8 @@ def test_each_task_is_one_command_that_waits_for_no_timer(reader):
     assert len(set(serials)) == 4 and keys[0] == keys[2] != keys[3]
     for program in ("first", "second"):
         reader.machine.write(f"/etc/{program}.conf", "cert = /etc/nginx/kms/blog-example-com.pem\n")
-    output = reader.shell(f"rm {block}; kmsctl site remove {name} --yes")
-    assert "/etc/first.conf and /etc/second.conf appear to use" in output
+    for command in (f"rm {block}; ! kmsctl site remove {name} --yes", f"kmsctl site remove {name} --yes --force"):
+        assert "/etc/first.conf and /etc/second.conf appear to use" in reader.shell(command)
     assert name not in reader.shell(
         "rm /etc/{first,second}.conf; kmsctl nginx sync >/dev/null; kmsctl site list; kmsctl status"
     )
@@ -318,10 +318,12 @@ def test_lego_never_runs_as_root(reader):
     test = "kmsctl site renew dns.example.com --dry-run"
     assert "It runs as the user kms-renewer" in reader.shell(f"! {test}")
     assert "Repeat `kmsctl renewer setup`" in reader.shell(f"userdel kms-renewer; ! {test}")
-    reader.shell("kmsctl renewer setup --group web; id kms-renewer")
+    write_dns_script(reader, CONFINED)
+    reader.shell(f"kmsctl renewer setup --group web; id kms-renewer; {test}")
 
 
 def test_doctor_checks_a_renewer_without_nginx(reader):
+    reader.shell("postconf -X smtpd_tls_cert_file smtpd_tls_key_file import_environment; kmsctl service remove postfix")
     reader.shell("systemctl stop nginx; rm -r /etc/nginx/conf.d/* /etc/nginx/kms /etc/kms-pkcs11/kms-pkcs11.conf")
     assert "the renewer of web logs in" in reader.shell("kmsctl doctor")
     reader.shell("rm -r /var/lib/kms-renewer/*/accounts")

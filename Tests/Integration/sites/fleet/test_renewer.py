@@ -197,7 +197,7 @@ def test_a_new_credential_keeps_the_addresses(host):
     host("app", "update", "web-renewer", "--address", "127.0.0.1")
     for option in ("--replace", "--new-account"):
         host.setup(option, state=other)
-        assert host.json("app", "show", "web-renewer")["ip_address_policy"] == {"whitelist": ["127.0.0.1"]}
+        assert [app["ip_address_policy"] for app in host.json("app", "list")] == [{"whitelist": ["127.0.0.1"]}]
 
 
 def test_a_new_account_after_a_break_in(host, pebble):
