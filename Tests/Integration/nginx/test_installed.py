@@ -27,8 +27,7 @@ certificate = "www-tls-cert"
 AGENT = r"""
 kmsctl key import www-tls-key --file www.key --group web --exportable
 kmsctl cert import www-tls-cert --file www.crt --group web
-kmsctl app create tls-agent --group web=EXPORT
-kmsctl app show-key tls-agent --output /etc/kms-pkcs11/agent-key
+kmsctl app create tls-agent --group web=EXPORT --settings /etc/kms-pkcs11/agent.conf
 useradd --system --shell /usr/sbin/nologin kms-agent
 cp /usr/local/share/kms-pkcs11/systemd/kms-agent-files.service /etc/systemd/system/
 sed -i 's/listen 443/listen 4443/' /etc/nginx/conf.d/www.conf

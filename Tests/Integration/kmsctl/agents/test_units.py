@@ -38,10 +38,8 @@ def certificate(agent_kms, ca):
 def machine(root, binaries, agent_kms, unit_api, certificate, tmp_path_factory):
     """With the samples installed and edited as their comments say."""
     with SystemdMachine(tmp_path_factory.mktemp("systemd") / "machine", binaries.kmsctl) as machine:
-        machine.write("/etc/kms-pkcs11/agent-key", agent_kms.api_key, "600")
-        machine.write("/etc/kms-pkcs11/ca.pem", agent_kms.kms.ca_file.read_bytes())
-        settings = {"api_endpoint": agent_kms.kms.url, "ca_certs_file": "ca.pem"}
-        machine.write("/etc/kms-pkcs11/kms-pkcs11.conf", toml(settings))
+        settings = {"api_endpoint": agent_kms.kms.url, "ca_certs": agent_kms.kms.ca_file.read_text()}
+        machine.write("/etc/kms-pkcs11/agent.conf", toml(settings | {"api_key": agent_kms.api_key}), "600")
         machine.write("/etc/kms-pkcs11/agent-hosts.toml", (root / "pkcs11-conf/agent/agent-hosts.toml").read_text())
         for unit in (root / "pkcs11-conf/systemd").glob("kms-agent-*"):
             machine.write(f"/etc/systemd/system/{unit.name}", edited(unit))
