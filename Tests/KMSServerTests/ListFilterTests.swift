@@ -21,7 +21,7 @@ struct ListFilterTests {
             #"{"name":"aes256","obj_type":"AES","key_size":256,"enabled":false}"#,
             #"{"name":"ec","obj_type":"EC","elliptic_curve":"NistP256","state":"PreActive","key_ops":["SIGN"],"#
                 + #""description":"for signing"}"#,
-            #"{"name":"L","obj_type":"HMAC","key_size":256,"custom_metadata":{"use":"mail","pkcs11-id":"%01a"}}"#,
+            #"{"name":"L","obj_type":"HMAC","key_size":256,"custom_metadata":{"use":"mail","pkcs11-id":"%01%61"}}"#,
         ] { _ = try await kms.key(body, app) }
     }
 
