@@ -108,6 +108,8 @@ final class StoredSites {
                 + " As the administrator, run: kmsctl key delete \(name.shellWord)"
             throw failure
         }
+        // The services' first sync reads the chain with this session.
+        kms.forgetResponses()
         byKey[key.originalName] = StoredSite(key: key.originalName, groupID: key.groupID, chain: chain, storedAt: nil)
     }
 }
