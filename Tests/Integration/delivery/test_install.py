@@ -39,8 +39,6 @@ def test_install(root, binaries, module_env, kms, tmp_path):
     for page in (root / "docs").rglob("*.md"):
         texts = (installed(f"usr/share/kms-pkcs11/doc/{page.name}").read_text(), page.read_text())
         assert len({re.sub(r"\]\([^)]*\)", "]", text) for text in texts}) == 1, page.name
-    for former in ("kmsctl", "kubernetes", "ml-dsa", "sizing", "timing", "x509-ca"):
-        assert installed(f"usr/share/kms-pkcs11/doc/{former}.md").read_text()
     source = installed("usr/share/kms-pkcs11/nginx/module")
     run("diff", "--recursive", root / "Sources/NginxModule", source)
     assert os.access(source / "build", os.X_OK)

@@ -157,7 +157,8 @@ def test_adoption_renewal_update_restart_and_undo(web):
     with web.traffic():
         web(renew)
         assert web.serial(HOST) != renewed
-        web("kmsctl nginx adopt --undo --yes")
+        # The renewal has replaced the imported key.
+        web("kmsctl nginx adopt --undo --yes --accept-loss")
     web("systemctl stop kmsd; systemctl restart nginx")
     assert web.serial(HOST) == original and files(web) == before
 

@@ -180,7 +180,7 @@ struct FortanixRequestTests {
 
     @Test func onlyKmsdsListingEndsWithAShortPage() throws {
         let page = #"[{"kid":"a","name":"web",$ec}]"#
-        try kms.expect("$list -> 200 [1] \(page)", returns: ["web"]) { try backend.names() }
+        try kms.expect("$list -> 200 [yes] \(page)", returns: ["web"]) { try backend.names() }
         try kms.expect("$list -> 200 \(page)\n$list&start=a -> 200 []", returns: ["web"]) { try backend.names() }
     }
 

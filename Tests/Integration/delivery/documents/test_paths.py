@@ -13,7 +13,9 @@ GENERATED = {"pkcs11-conf/aws/cdk.out"}
 
 def missing_paths(prefix, root):
     pattern = rf"(?<![\w/.-])(?:{prefix})/[\w/.*+@-]*[\w*]"
-    found = {(page.name, path) for page in PAGES for path in re.findall(pattern, page.read_text())}
+    found = {
+        (page.name, path) for page in PAGES for path in re.findall(pattern, re.sub(r"{\S+}\*?", "*", page.read_text()))
+    }
     assert len(found) > 20
     return {(page, path) for page, path in found if path not in GENERATED and not any(root.glob(path.lstrip("/")))}
 

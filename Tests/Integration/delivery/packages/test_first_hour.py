@@ -62,9 +62,10 @@ def test_the_five_pages_and_a_reboot(reader):
     follow(reader, "nginx.md", "Setup", without=["nginx adopt"])
     assert "as root" in reader.shell("runuser -u nobody -- kmsctl nginx adopt /root/web1.kms 2>&1 || :")
     reader.shell("kmsctl nginx adopt web1.kms --yes; " + inline_code("nginx.md", "kmsctl site add www"))
+    follow(reader, "backup.md", "Back up")
+    follow(reader, "backup.md", "Test a backup")
     follow(reader, "nginx.md", without=["Start the KMS", "Setup"])
     follow(reader, "backup.md")
-    follow(reader, "backup.md", "Test a backup")
     DataCenter.reboot(reader)
     status = reader.shell("curl --resolve www.example.com:443:127.0.0.1 https://www.example.com/; kmsctl status")
     assert "failure" not in status and "serving   ok" in status and "backup    ok" in status

@@ -197,7 +197,7 @@ def test_fifteen_commands_move_them_all(center):
 def test_each_serves_the_next_renewal(center):
     old = assert_all_serve_the_stored_chains(center)
     center.run_timers()
-    center.kms.shell(f"kmsctl site renew {WWW}; kmsctl cert request --site {DB} --output db.csr")
+    center.kms.shell(f"kmsctl site renew {WWW}; kmsctl cert request db-example-com --output db.csr")
     center.web.machine.write("/root/db.csr", center.kms.machine.read("/root/db.csr"))
     buy(center.web, "db.csr", "new.crt")
     center.kms.machine.write("/root/new.crt", center.web.machine.read("/root/new.crt"))

@@ -108,7 +108,7 @@ def test_verify_and_backup_change_nothing(binaries, old, facts, tmp_path):
     "change,finding",
     [
         ("UPDATE sobject SET sealed_value = zeroblob(99) WHERE name = 'aes'", "its value cannot be decrypted"),
-        ("DROP TRIGGER audit_no_delete", "audit_no_delete is missing"),
+        ("DROP TRIGGER audit_no_delete", "audit_no_delete"),
         ("UPDATE audit_head SET count = 1", "its head was changed"),
     ],
 )

@@ -197,7 +197,8 @@ def test_a_new_credential_keeps_the_addresses(host):
     host("app", "update", "web-renewer", "--address", "127.0.0.1")
     for option in ("--replace", "--new-account"):
         host.setup(option, state=other)
-        assert [app["ip_address_policy"] for app in host.json("app", "list")] == [{"whitelist": ["127.0.0.1"]}]
+        (app,) = (one for one in host.kms.ask("GET", "/sys/v1/apps") if one["name"] == "web-renewer")
+        assert app["ip_address_policy"] == {"whitelist": ["127.0.0.1"]}
 
 
 def test_a_new_account_after_a_break_in(host, pebble):
