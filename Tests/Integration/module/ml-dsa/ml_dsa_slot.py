@@ -77,7 +77,7 @@ class Slot(Manager):
     def import_key(self, name: str, content: bytes, *options, code: int = 0) -> str:
         return self("key", "import", name, "--file", written(self.folder / "key", content), *options, code=code)
 
-    def doctor(self, *options, fails: bool = False) -> str:
+    def doctor(self, *options, fails: bool = False, codes: tuple[int, ...] = (1, 5)) -> str:
         result = run(self.program, "doctor", *options, env=self.env, check=False)
-        assert result.returncode in ((1, 2, 5) if fails else (0,)), output_of(result)
+        assert result.returncode in (codes if fails else (0,)), output_of(result)
         return output_of(result)

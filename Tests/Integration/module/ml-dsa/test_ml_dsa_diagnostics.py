@@ -27,7 +27,7 @@ def test_a_certificate_that_nginx_cannot_load(connect, name, tmp_path, leaf, iss
     conf = written(tmp_path / "nginx.conf", f"events {{}} http {{ server {{ {server} }} }}".encode())
     assert "SSL_CTX_use_certificate" in output_of(run("/usr/sbin/nginx", "-t", "-e", "stderr", "-c", conf, check=False))
 
-    report = slot.doctor("--nginx-conf", conf, fails=True)
+    report = slot.doctor("--nginx-conf", conf, fails=True, codes=(2,))
     assert f"cannot load {certificate}: {CAUSE}" in report
     assert (f"cannot load {reference}: {CAUSE}" in report) == (leaf == "ML-DSA-65")
     assert (": www.key" in report) == (leaf != "ML-DSA-65")
