@@ -56,6 +56,34 @@ struct MetadataIndexTests {
         }
     }
 
+    @Test("a CKA_ID is found in any spelling, and only until it is changed")
+    func changedID() async throws {
+        try await TestKMS.run { kms in
+            let app = try await kms.app("web")
+            let made = try await kms.key(
+                #"{"name":"k","obj_type":"AES","key_size":128,"custom_metadata":{"pkcs11-id":"%0b"}}"#, app)
+            #expect(try await MetadataIndexTests.names(kms, app, "pkcs11_id=Cw%3D%3D") == ["k"])
+            let (path, change) = ("/crypto/v1/keys/\(made.kid ?? "")", #"{"custom_metadata":{"pkcs11-id":"%61"}}"#)
+            #expect(try await kms.ask(.patch, path, change, as: app.authorization).status == 200)
+            #expect(try await MetadataIndexTests.names(kms, app, "pkcs11_id=Cw%3D%3D") == [])
+            #expect(try await MetadataIndexTests.names(kms, app, "pkcs11_id=YQ%3D%3D") == ["k"])
+        }
+    }
+
+    @Test("a search by CKA_ID reads only the objects that have it")
+    func planForID() async throws {
+        try await TestKMS.run { kms in
+            var query = KeyQuery(account: "a", groups: ["g"])
+            (query.pkcs11ID, query.sort) = ([11], .kid)
+            let (sql, arguments) = try KeyStore.statement(query)
+            let steps = try await kms.core.pool.read { db in
+                try Row.fetchAll(db, sql: "EXPLAIN QUERY PLAN " + sql, arguments: arguments)
+                    .map { row -> String in row["detail"] }
+            }
+            #expect(steps.contains { $0.hasPrefix("SEARCH sobject ") && $0.contains("(pkcs11_id=?)") }, "\(steps)")
+        }
+    }
+
     @Test("a database of the version before gets its metadata")
     func migration() throws {
         let queue = try DatabaseQueue()
@@ -66,13 +94,15 @@ struct MetadataIndexTests {
                     INSERT INTO account VALUES ('a', 'A', 0);
                     INSERT INTO "group" VALUES ('g', 'a', 'G', NULL, 0, '{}');
                     INSERT INTO sobject VALUES
-                        ('1', 'a', 'g', 'n', 'AES', '{"custom_metadata":{"pkcs11-label":"x","y":"z"}}', NULL),
+                        ('1', 'a', 'g', 'n', 'AES', '{"custom_metadata":{"pkcs11-label":"x","pkcs11-id":"%0b"}}', NULL),
                         ('2', 'a', 'g', 'm', 'AES', '{"custom_metadata":{}}', NULL),
                         ('3', 'a', 'g', 'o', 'AES', '{}', NULL);
                     """)
         }
         try Migrations.all.migrate(queue)
-        #expect(try queue.read(MetadataIndexTests.entries) == ["n pkcs11-label=x", "n y=z"])
+        #expect(try queue.read(MetadataIndexTests.entries) == ["n pkcs11-id=%0b", "n pkcs11-label=x"])
+        let found = try queue.read { try String.fetchAll($0, sql: "SELECT name FROM sobject WHERE pkcs11_id = x'0B'") }
+        #expect(found == ["n"])
     }
 
     @Test("of many objects only the few that match are read, in every order and from every page")

@@ -89,7 +89,6 @@ package enum KMSDatabase {
         configuration.label = "kmsd"
         configuration.prepareDatabase { db in
             db.add(function: ContainedText.function)
-            db.add(function: KeyStore.percentDecoded)
             try rows?.addFunctions(to: db)
             // Deleted rows held sealed key material: overwrite them.
             try db.execute(sql: "PRAGMA secure_delete = ON")

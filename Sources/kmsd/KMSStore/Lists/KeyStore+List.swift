@@ -115,13 +115,6 @@ extension KeyQuery {
 }
 
 extension KeyStore {
-    /// Other programs spell a stored ID in their own way, such as `%0b` for `%0B`.
-    static var percentDecoded: DatabaseFunction {
-        DatabaseFunction("percent_decoded", argumentCount: 1, pure: true) { values in
-            String.fromDatabaseValue(values[0]).flatMap(PercentCoding.decode).map { Data($0) }
-        }
-    }
-
     /// The objects of a page, one at a time.
     ///
     /// - Parameter body: answers whether it wants another one.
@@ -215,14 +208,8 @@ extension KeyStore {
             arguments += [key, PKCS11Metadata.publicLabel, label, coded, query.account, label, key]
         }
         if let id = query.pkcs11ID {
-            condition += """
-                 AND kid IN (
-                    SELECT kid FROM sobject_metadata WHERE key = ? AND percent_decoded(value) = ?
-                    UNION ALL
-                    SELECT kid FROM sobject AS hashed WHERE default_id = ? AND NOT EXISTS (
-                        SELECT 1 FROM sobject_metadata WHERE kid = hashed.kid AND key = ?))
-                """
-            arguments += [PKCS11Metadata.id, Data(id), Data(id), PKCS11Metadata.id]
+            condition += " AND pkcs11_id = ?"
+            arguments += [Data(id)]
         }
         if let creator = query.creator {
             condition += """

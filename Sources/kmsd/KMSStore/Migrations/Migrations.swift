@@ -33,7 +33,7 @@ package enum Migrations {
         // An older kmsd would take the new sealed check for that of another master key.
         migrator.registerMigration("20: authenticated backups") { _ in }
         migrator.registerMigration("21: authenticated rows and revocations", migrate: Migrations.rowMACs)
-        migrator.registerMigration("22: default CKA_IDs", migrate: Migrations.defaultIDs)
+        migrator.registerMigration("22: CKA_IDs", migrate: Migrations.pkcs11IDs)
         return migrator
     }
 

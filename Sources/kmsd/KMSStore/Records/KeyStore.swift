@@ -25,13 +25,13 @@ package enum KeyStore {
         try checkName(record, in: db)
         try db.execute(
             sql: """
-                INSERT INTO sobject (kid, acct_id, group_id, name, obj_type, attributes, sealed_value, ends, default_id)
+                INSERT INTO sobject (kid, acct_id, group_id, name, obj_type, attributes, sealed_value, ends, pkcs11_id)
                 VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)
                 """,
             arguments: [
                 record.kid, record.object.acctID, record.object.groupID, record.object.name,
                 record.object.objType.rawValue, try json(record.object), record.sealedValue.map { Data($0) },
-                try end(of: record.object), try defaultID(of: record.object.pubKey),
+                try end(of: record.object), try pkcs11ID(of: record.object),
             ])
     }
 
@@ -39,10 +39,10 @@ package enum KeyStore {
     package static func update(_ record: KeyRecord, in db: Database) throws {
         try checkName(record, in: db)
         try db.execute(
-            sql: "UPDATE sobject SET name = ?, group_id = ?, attributes = ?, ends = ? WHERE kid = ?",
+            sql: "UPDATE sobject SET name = ?, group_id = ?, attributes = ?, ends = ?, pkcs11_id = ? WHERE kid = ?",
             arguments: [
                 record.storedName, record.object.groupID, try json(record.object), try end(of: record.object),
-                record.kid,
+                try pkcs11ID(of: record.object), record.kid,
             ])
     }
 
@@ -133,8 +133,13 @@ package enum KeyStore {
         object.end(in: try ProcessContext.get())?.seconds
     }
 
-    /// The CKA_ID of a key or certificate that stores none.
-    static func defaultID(of publicKey: Data?) throws -> Data? {
+    private static func pkcs11ID(of object: Sobject) throws -> Data? {
+        try pkcs11ID(stored: object.customMetadata?[PKCS11Metadata.id], publicKey: object.pubKey)
+    }
+
+    /// The CKA_ID as bytes, because other programs spell a stored ID in their own way, such as `%0b` for `%0B`.
+    static func pkcs11ID(stored: String?, publicKey: Data?) throws -> Data? {
+        if let stored { return PercentCoding.decode(stored).map { Data($0) } }
         guard let publicKey else { return nil }
         let context = try ProcessContext.get()
         return (try? PublicKey.identifier(subjectPublicKeyInfo: Array(publicKey), in: context)).map { Data($0) }
