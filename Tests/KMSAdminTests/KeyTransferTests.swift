@@ -27,6 +27,7 @@ private final class Destination: CopyDestination {
 
     func object(named name: String) throws -> Sobject? { try kms.existing(name) }
     func check(_ request: SobjectRequest) {}
+    func needsRevocation(_ key: Sobject) -> Bool { key.canSign }
     func revoke(_ key: Sobject) { Issue.record("no key is compromised") }
 
     func checkNewVersion(of key: Sobject) {}

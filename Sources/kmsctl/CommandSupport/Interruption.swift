@@ -11,7 +11,7 @@ package enum Interruption {
         deferred = 0
         let numbers = [SIGINT, SIGTERM]
         let handlers = numbers.map { number in
-            signal(number) { received in
+            handle(number) { received in
                 Interruption.deferred = received
                 signal(received, SIG_DFL)
             }
@@ -26,11 +26,14 @@ package enum Interruption {
     /// The signal still ends the process, so that a shell's loop stops too.
     package static func explain(_ outcome: StaticString) {
         self.outcome = outcome
-        for number in [SIGINT, SIGTERM] {
-            let earlier = signal(number) { Interruption.end(by: $0) }
-            // A shell ignores SIGINT for a background job.
-            if unsafeBitCast(earlier, to: Int.self) == unsafeBitCast(SIG_IGN, to: Int.self) { signal(number, SIG_IGN) }
-        }
+        for number in [SIGINT, SIGTERM] { _ = handle(number) { Interruption.end(by: $0) } }
+    }
+
+    /// Returns the earlier handler. An ignored signal stays ignored, as a shell wants it for a background job.
+    private static func handle(_ number: CInt, with handler: sig_t) -> sig_t? {
+        let earlier = signal(number, handler)
+        if unsafeBitCast(earlier, to: Int.self) == unsafeBitCast(SIG_IGN, to: Int.self) { signal(number, SIG_IGN) }
+        return earlier
     }
 
     private static func end(by number: CInt) {

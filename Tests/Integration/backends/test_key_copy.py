@@ -2,6 +2,7 @@
 
 import base64
 import json
+import re
 import signal
 import subprocess
 import uuid
@@ -15,6 +16,7 @@ from managed import CLOUDS, Manager, full_access, kind, pem, supported
 from certificates import HOST
 from kms import toml, write_configuration
 from kmsd_api import sum_metric
+from pages import code_block
 from processes import clean_environment, output_of, run
 from tls_material import key_der, make_ca, make_key, written
 
@@ -127,6 +129,29 @@ def test_the_copy_of_a_compromised_key_stops_signing(move, kms, backend, has_suc
     assert not signs(copy) and signs(move.name("retired"))
     assert not has_successor or code or signs(name)
     assert "revoked" not in dict(move.copy_group(code=code).values())
+    assert has_successor or move.copy(name)["stolen"][0] == "present"
+
+
+@pytest.mark.parametrize("backend", ["fortanix"], indirect=True)
+def test_the_manuals_app_revokes_copies_or_says_how(move, kms, backend):
+    second = backend.server
+    grant = code_block("failover.md", "app create copy").split("--group ")[1].split()[0]
+    second.run_kmsctl("app", "create", move.group, "--group", grant)
+    move.configure(api_key=second.run_kmsctl("app", "show-key", move.group).stdout.decode().strip())
+    for name in ("deleted", "disabled", "fixed"):
+        move.add("key generate", name, "--type", "ec", "--exportable", *["--manageable"] * (name != "fixed"))
+    move.add("key generate", "secret", "--type", "aes", "--exportable")
+    for name in move.copy_group():
+        kms.run_kmsctl("key", "revoke", move.name(name), "--compromised", "--yes")
+    kms.run_kmsctl("key", "delete", move.name("deleted"), "--yes")
+    second.run_kmsctl("key", "disable", move.name("disabled"), "--yes")
+
+    rows = move.copy_group(code=1)
+    assert "revoke any copy yourself" in rows["secret"][1]
+    second.run_kmsctl(*re.findall("`kmsctl (key revoke .*?)`", rows["fixed"][1])[0].split(), "--yes")
+    assert move.copy_group()["fixed"][0] == "present"
+    for name in ("deleted", "disabled", "fixed"):
+        assert second.json("key", "show", move.name(name))["state"] == "Compromised"
 
 
 @pytest.mark.parametrize("backend", ["aws"], indirect=True)
@@ -148,6 +173,20 @@ def test_ctrl_c_leaves_no_half_made_key(move, backend, monkeypatch):
         assert process.wait(timeout=120) == -signal.SIGINT
     assert [status for status, _ in move.copy_group().values()] == ["present", "copied"]
     assert len(backend.server.ask("ListKeys", Limit=1000)["Keys"]) == before + 2
+
+
+@pytest.mark.parametrize("backend", ["aws"], indirect=True)
+def test_a_background_copy_ignores_ctrl_c(move, backend, monkeypatch):
+    move.add("key generate", "a", "--type", "ec", "--exportable")
+    respond = backend.server.account.respond
+
+    def interrupt(*request):
+        process.send_signal(signal.SIGINT)
+        return respond(*request)
+
+    monkeypatch.setattr(backend.server.account, "respond", interrupt)
+    process = subprocess.Popen(["env", "--ignore-signal=INT", *move.command("--group", move.group)], env=move.env)
+    assert process.wait(timeout=120) == 0
 
 
 def test_another_key_with_the_name_stays(move, backend):

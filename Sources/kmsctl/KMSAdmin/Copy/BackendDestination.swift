@@ -55,6 +55,8 @@ package final class BackendDestination: CopyDestination {
     }
 
     /// The clouds only disable a version. Transit retires an older one, but stops the newest only with the whole key.
+    package func needsRevocation(_ key: Sobject) -> Bool { key.canSign }
+
     package func revoke(_ key: Sobject) throws {
         var id = key.keyID.text
         if other.storesChains, let name = other.backend.administration?.keyName(ofVersion: id) {

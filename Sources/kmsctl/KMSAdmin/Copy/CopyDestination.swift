@@ -33,6 +33,9 @@ package protocol CopyDestination: AnyObject {
     /// Imports a private key that takes over the name of `key`, which stays usable.
     func createVersion(of key: Sobject, _ request: SobjectRequest, value: Secret) throws -> Sobject
 
+    /// Whether `revoke` would change this version.
+    func needsRevocation(_ key: Sobject) -> Bool
+
     /// Stops one version of a compromised key.
     func revoke(_ key: Sobject) throws
 
@@ -41,14 +44,6 @@ package protocol CopyDestination: AnyObject {
 }
 
 extension CopyDestination {
-    /// All versions that can sign, by their public keys.
-    func signingKeys() throws -> [[UInt8]?: [Sobject]] {
-        kms.forgetResponses()
-        return Dictionary(
-            grouping: try kms.inventory().filter { $0.isPrivateKey && $0.isUsable && !$0.isRevoked },
-            by: \.publicKeyInfo)
-    }
-
     /// Compares an HMAC of the KMS with a local one. AWS and Google tie the hash to the key's size.
     func matchesHMAC(_ value: Secret, compute: ([UInt8], HashAlgorithm) throws -> [UInt8]) throws -> Bool {
         let hash = [HashAlgorithm.sha1, .sha224, .sha384, .sha512].first { $0.length == value.count } ?? .sha256

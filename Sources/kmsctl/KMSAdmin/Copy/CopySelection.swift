@@ -84,6 +84,10 @@ package struct CopySelection {
             }
             items.append(certificate)
         }
+        if let group, try source.isKmsd() {
+            let filter = [("group_id", try source.groupID(group)), ("show_pub_key", "true")]
+            items += try source.deletedObjects(where: filter).filter(\.isCompromisedKey).compactMap(item)
+        }
         items = items.filter { !$0.object.isCompromisedKey } + items.filter(\.object.isCompromisedKey)
     }
 

@@ -57,8 +57,17 @@ package final class FortanixDestination: CopyDestination {
         return try unwrap(wrapped.ciphertext, with: transport.key, .symmetric(.kwp), as: request)
     }
 
+    /// A key that is only disabled can be enabled again.
+    package func needsRevocation(_ key: Sobject) -> Bool { !key.isRevoked }
+
     package func revoke(_ key: Sobject) throws {
-        _ = try client.apply(.revoke(isCompromised: true), to: KeyTarget(id: key.keyID.text, name: key.name ?? ""))
+        do {
+            _ = try client.apply(.revoke(isCompromised: true), to: KeyTarget(id: key.keyID.text, name: key.name ?? ""))
+        } catch var failure as CommandFailure where failure.cause == .denied {
+            failure.remedy =
+                "Log in to \(client.node) as an administrator, and run `kmsctl key revoke \(key.keyID.text) --compromised`."
+            throw failure
+        }
     }
 
     package func checkNewVersion(of key: Sobject) throws {

@@ -56,8 +56,7 @@ package final class KeyTransfer {
     private var waiting: Set<[UInt8]> = []
     /// The destination names of the certificates whose older key is a version of the newest one's copy.
     private var certificateNames: [String: String] = [:]
-    /// The destination's keys by their public keys, once a compromised key has needed them.
-    private var signingKeys: [[UInt8]?: [Sobject]]?
+    private var revocation: CopyRevocation
     /// The source's active chains, by their public keys.
     private let chainsByKey: [[UInt8]: [CertificateChain]]
 
@@ -66,6 +65,7 @@ package final class KeyTransfer {
     ) {
         (self.selection, self.source, self.destination, self.settings) = (selection, source, destination, settings)
         approvals = ExportApprovals(source, clock: settings.clock)
+        revocation = CopyRevocation(in: destination, isDryRun: settings.isDryRun)
         chainsByKey = Dictionary(grouping: selection.chains.values, by: \.publicKeyInfo)
     }
 
@@ -90,8 +90,13 @@ package final class KeyTransfer {
         guard !object.isRenewerRecord else {
             return Outcome(.skipped, "it describes the source's renewer; the destination needs its own")
         }
-        if object.isCompromisedKey, let outcome = try revokeCopies(of: object) { return outcome }
-        guard object.isUsable else { return Outcome(item.isNamed ? .failed : .skipped, "it is disabled or not active") }
+        if object.isCompromisedKey, let outcome = try revocation.revokeCopies(of: object) { return outcome }
+        guard object.isUsable else {
+            let mayHaveActiveCopy = object.state == .compromised && object.isSecret && !object.isCompromisedKey
+            let reason =
+                mayHaveActiveCopy ? "it is compromised; revoke any copy yourself" : "it is disabled or not active"
+            return Outcome(item.isNamed ? .failed : .skipped, reason)
+        }
         guard !item.isReplaced || selection.served.contains(object.kid) else {
             return Outcome(
                 .skipped, "a rotation replaced it; if it is still in use, copy \(object.keyID.text) with --to-name")
@@ -111,22 +116,6 @@ package final class KeyTransfer {
             keyNames[info, default: []].append(name)
         }
         return outcome
-    }
-
-    /// Other revocations stay in the source, because an operator may only be retiring that KMS.
-    private func revokeCopies(of key: Sobject) throws -> Outcome? {
-        let signing = try signingKeys ?? destination.signingKeys()
-        signingKeys = signing
-        guard let copies = signing[key.publicKeyInfo] else { return nil }
-        let detail = "it is compromised, and its copy is \(Output.firstFew(copies.map(\.keyID.text)))"
-        guard !settings.isDryRun else { return Outcome(.wouldRevoke, detail) }
-        do {
-            try copies.forEach(destination.revoke)
-        } catch var failure as CommandFailure {
-            failure.message = "\(detail), which still signs: \(failure.message)"
-            throw failure
-        }
-        return Outcome(.revoked, detail)
     }
 
     /// An older version stays with its key if an earlier copy has brought that key, or a still older version.
