@@ -170,6 +170,7 @@ def test_summary(own_kms, key):
     assert own_kms.run_kmsctl("audit", "--summary", "--limit", "3", check=False).returncode == 64
 
 
+@pytest.mark.kmsd_only("DSM does not say which groups a reader sees")
 def test_a_reader_of_one_group_is_told_what_it_lacks(own_kms, key):
     file = own_kms.directory / "reader's key"
     own_kms.run_kmsctl("app", "create", "reader", "--group", f"{own_kms.group}=AUDIT")
@@ -180,6 +181,7 @@ def test_a_reader_of_one_group_is_told_what_it_lacks(own_kms, key):
     assert (partial.returncode, partial.stdout) == (1, b"") and b"Add --object" in partial.stderr
 
 
+@pytest.mark.kmsd_only("DSM's records have no names")
 def test_deleted_apps_and_keys_have_names(own_kms):
     file = own_kms.directory / "leaver's key"
     for _ in range(2):

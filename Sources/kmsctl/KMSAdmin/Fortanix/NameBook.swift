@@ -9,6 +9,8 @@ package final class NameBook {
         /// Ids and names of the next page; nil after the last one.
         let read: (AdminClient) throws -> [(String, String)]?
         var questions = 0
+        /// IDs that this list lacks. Another list may have them.
+        var missing: Set<String> = []
         /// The KMS refuses to tell.
         var isClosed = false
 
@@ -29,8 +31,7 @@ package final class NameBook {
 
     private static let questionsPerPage = 100
 
-    /// nil: the KMS has no such thing, or does not tell.
-    private var names: [String: String?] = [:]
+    private var names: [String: String] = [:]
     private var sources: [ObjectList: Source] = [
         .groups: Source(GroupResponse.self), .apps: Source(App.self), .users: Source(User.self),
         .plugins: Source(Plugin.self), .keys: Source(Sobject.self),
@@ -42,7 +43,7 @@ package final class NameBook {
     /// nil: the KMS does not tell.
     package func name(of id: String, in list: ObjectList, _ client: AdminClient) -> String? {
         if let name = names[id] { return name }
-        guard let source = sources[list], !source.isClosed else { return nil }
+        guard let source = sources[list], !source.isClosed, !source.missing.contains(id) else { return nil }
         do {
             source.questions += 1
             if source.questions % Self.questionsPerPage == 0, let page = try source.read(client) {
@@ -54,8 +55,8 @@ package final class NameBook {
             // Each refusal is a record of the audit log.
             source.isClosed = true
         } catch let failure as CommandFailure where failure.code == .notFound {
-            names.updateValue(nil, forKey: id)
+            source.missing.insert(id)
         } catch {}
-        return names[id] ?? nil
+        return names[id]
     }
 }

@@ -148,7 +148,11 @@ class _Connection(BaseHTTPRequestHandler):
             body = json.dumps(json.loads(body) | {"user_password": CHOSEN_PASSWORD}).encode()
         if label == "POST /sys/v1/plugins/*" and re.search(rb'"subject_key":\s*\{', body):
             raise Violation("Fortanix's plugin x509-ca takes only a name as subject_key")
-        status, kind, content = self.forward(re.sub(r"\bpkcs11_id=([^&]*)", stored_id_filter, self.path), body)
+        target = re.sub(r"\bpkcs11_id=([^&]*)", stored_id_filter, self.path)
+        if label == "DELETE /crypto/v1/keys/*" and "?" not in target:
+            # DSM has no waiting period.
+            target += "?now=true"
+        status, kind, content = self.forward(target, body)
         is_kept = label == "GET /sys/v1/version" and self.server.reveals_kmsd
         if status >= 300 or not content or is_kept:
             return status, kind, content
