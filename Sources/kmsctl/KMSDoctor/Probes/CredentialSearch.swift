@@ -114,18 +114,21 @@ struct CredentialSearch {
         var found: String?
         if isOneWord, let word = line.words.first?.text {
             follow("", word)
-            if !CredentialSource.isReference(word) { found = "the credential in this file" }
+            if !Self.isIndirect(word) { found = "the credential in this file" }
         }
         let names = Self.secretNames(in: format)
         for (name, value) in line.settings {
             let isSecret = names.contains(name) || (format == .lego && Self.isSecretOfProvider(name))
             // Other settings use file: for files that are no credentials.
             if isSecret || name == "pin-source" || !value.hasPrefix("file:") { follow(name, value) }
-            let isIndirect = CredentialSource.isReference(value) || value == CredentialSource.configuredPIN
-            if isSecret, !isIndirect, !value.hasPrefix("$") { found = "the value of \(name)" }
+            if isSecret, !Self.isIndirect(value), !value.hasPrefix("$") { found = "the value of \(name)" }
         }
         // An API key is recognizable anywhere: in a comment, a command line, or a variable with any name.
         return found ?? (line.words.contains { Self.isAPIKey($0.text) } ? "an API key" : nil)
+    }
+
+    private static func isIndirect(_ value: String) -> Bool {
+        CredentialSource.isReference(value) || value == CredentialSource.configuredPIN
     }
 
     /// Each of lego's DNS providers has its own variables, so their endings must tell.

@@ -31,10 +31,10 @@ def test_provider(reader):
     reader.start_kmsd()
     reader.install_for_nginx()
     assert PAGE in reader.set_up_nginx()
+    text = reader.follow("provider", without=("Squid", "libp11's provider"))
+    assert "the provider pkcs11 loads /usr/lib/kms-pkcs11/kms_pkcs11.so" in text and "every user" not in text
     # HAProxy's unit needs the log, which no other test does.
     reader.shell("systemctl stop nginx; systemctl start systemd-journald-dev-log.socket")
-    text = reader.follow("provider", without=("Squid", "libp11's provider"))
-    assert "the provider pkcs11 loads /usr/lib/kms-pkcs11/kms_pkcs11.so" in text
     reader.machine.write("/etc/haproxy/haproxy.cfg", HAPROXY)
     reader.shell(
         "cp www.crt /etc/haproxy/www.pem; cp /etc/nginx/www-kms.key /etc/haproxy/www.pem.key", "/root/provider"
