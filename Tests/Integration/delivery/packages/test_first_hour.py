@@ -24,6 +24,7 @@ def reader(debs, tmp_path):
     with bare_server("bookworm", tmp_path / "machine") as reader:
         put_packages(reader, debs("bookworm"))
         reader.shell("hostname first; echo 127.0.0.1 localhost first >/etc/hosts; mkdir /safe /backup")
+        reader.shell("mount -t tmpfs another-disk /backup")
         with network(reader):
             reader.pebble = Pebble(tmp_path / "pebble", 80).__enter__()
         for name, file in (("root", reader.pebble.root), ("api", reader.pebble.ca_file)):
@@ -64,8 +65,12 @@ def test_the_five_pages_and_a_reboot(reader):
     reader.shell("kmsctl nginx adopt web1.kms --yes; " + inline_code("nginx.md", "kmsctl site add www"))
     follow(reader, "backup.md", "Back up")
     follow(reader, "backup.md", "Test a backup")
-    follow(reader, "nginx.md", without=["Start the KMS", "Setup"])
+    follow(reader, "nginx.md", without=["Start the KMS", "Setup", "Replace an API key"])
+    reset = inline_code("nginx.md", "kmsctl app reset-key").replace("FILE", "/etc/kms-pkcs11/kms-pkcs11.conf")
+    reader.shell(f"{reset}; systemctl restart nginx")
     follow(reader, "backup.md")
+    follow(reader, "backup.md", "Back up", without=["master.key"])
+    follow(reader, "backup.md", "Test a backup")
     DataCenter.reboot(reader)
     status = reader.shell("curl --resolve www.example.com:443:127.0.0.1 https://www.example.com/; kmsctl status")
     assert "failure" not in status and "serving   ok" in status and "backup    ok" in status
