@@ -78,6 +78,7 @@ def test_a_group_name_may_contain_an_equals_sign(admin, kms, name):
 def test_a_wrong_grant_creates_no_app(admin, name):
     for grant, code, message in (
         ("web=SING", 1, 'no permission "SING"'),
+        ("web=ALL,EXPORT", 1, 'no permission "ALL"'),
         ("absent=SIGN", 5, 'no group "absent"'),
         ("=SIGN", 5, "--group web=SIGN"),
         ("web=,", 5, "--group web=SIGN"),

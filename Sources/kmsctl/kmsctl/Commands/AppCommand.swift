@@ -30,7 +30,7 @@ struct AppCommand: ParsableCommand {
             name: .customLong("group"),
             help: ArgumentHelp(
                 "Group whose keys the app can use, with permissions, such as web=SIGN. A group name alone grants the use"
-                    + " and creation of keys, and web=ALL also their export, change and deletion. Can be repeated; the first is the app's default group.",
+                    + " and creation of keys, and web=ALL, which stands alone, also their export, change and deletion. Can be repeated; the first is the app's default group.",
                 valueName: "name[=permissions]"))
         var groups: [String]
         @Option(help: "Description of the app.")

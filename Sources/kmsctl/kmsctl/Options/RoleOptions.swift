@@ -71,7 +71,7 @@ struct PermissionGrant: ExpressibleByArgument {
         group = String(argument[..<sign])
         let names: [String] = argument[argument.index(after: sign)...].split(separator: ",").map { $0.uppercased() }
         guard !group.isEmpty, !names.isEmpty else { return nil }
-        permissions = names.contains("ALL") ? .all : .named(names)
+        permissions = names == ["ALL"] ? .all : .named(names)
     }
 }
 
