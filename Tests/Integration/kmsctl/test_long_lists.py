@@ -78,7 +78,8 @@ def test_names_in_the_log(long_kms):
     shown = long_kms.run_kmsctl("audit", "--limit", 4, "--json").stdout.decode()
     assert [json.loads(line)["object"] for line in shown.splitlines()] == ["group 500", "app 501", "user502@x", "named"]
     # The page of the log and four names; the two requests for the numbers are among them.
-    assert requests(long_kms) - before <= 7
+    # DSM's records do not say what type their object has, so up to four lists are asked for each.
+    assert requests(long_kms) - before <= (13 if long_kms.proxy else 7)
 
 
 def requests(kms) -> int:
