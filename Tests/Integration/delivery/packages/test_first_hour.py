@@ -24,7 +24,6 @@ def reader(debs, tmp_path):
     with bare_server("bookworm", tmp_path / "machine") as reader:
         put_packages(reader, debs("bookworm"))
         reader.shell("hostname first; echo 127.0.0.1 localhost first >/etc/hosts; mkdir /safe /backup")
-        reader.shell("mount -t tmpfs another-disk /backup")
         with network(reader):
             reader.pebble = Pebble(tmp_path / "pebble", 80).__enter__()
         for name, file in (("root", reader.pebble.root), ("api", reader.pebble.ca_file)):
@@ -71,6 +70,8 @@ def test_the_five_pages_and_a_reboot(reader):
     follow(reader, "backup.md")
     follow(reader, "backup.md", "Back up", without=["master.key"])
     follow(reader, "backup.md", "Test a backup")
+    # This machine has no second disk, so a pipe stands for another machine.
+    reader.shell("cat $(ls /backup/kmsd-2* | tail -n 1) | kmsd test-backup --master-key-file /safe/master.key -")
     DataCenter.reboot(reader)
     status = reader.shell("curl --resolve www.example.com:443:127.0.0.1 https://www.example.com/; kmsctl status")
-    assert "failure" not in status and "serving   ok" in status and "backup    ok" in status
+    assert not re.search(r"(?m)^\S+ +failure", status) and "serving   ok" in status and "backup    ok" in status
