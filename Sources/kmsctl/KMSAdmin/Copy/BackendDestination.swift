@@ -12,6 +12,7 @@ package final class BackendDestination: CopyDestination {
     private let other: OtherKMS
     /// The keys by label. One listing replaces a search per key, which AWS KMS would answer with a listing each.
     private var keys: [String: Sobject] = [:]
+    package private(set) var isGroupMissing: Bool = false
 
     /// - Parameter isDryRun: whether a missing group stays missing.
     package init(_ target: Target, _ options: ConnectionOptions, group: String?, isDryRun: Bool) throws {
@@ -25,7 +26,8 @@ package final class BackendDestination: CopyDestination {
         other = try OtherKMS(group.map(target.inGroup) ?? target, options)
         if target.isAdministrator, try other.selectedGroup() == nil {
             Output.note("the Transit mount \(other.slot.group ?? "") \(isDryRun ? "would be" : "is") created")
-            guard !isDryRun else { return }
+            isGroupMissing = isDryRun
+            guard !isGroupMissing else { return }
             try other.createSelectedGroup()
         }
         for key in try other.objects() where key.objType != .certificate {

@@ -9,6 +9,9 @@ import OpenSSLCrypto
 package protocol CopyDestination: AnyObject {
     var kms: any KeyManager { get }
 
+    /// Whether a dry run has not created the group, so that nothing can be listed.
+    var isGroupMissing: Bool { get }
+
     /// Whether certificates are independent objects, and not parts of their keys.
     var hasCertificateObjects: Bool { get }
 
@@ -44,6 +47,8 @@ package protocol CopyDestination: AnyObject {
 }
 
 extension CopyDestination {
+    package var isGroupMissing: Bool { false }
+
     /// Compares an HMAC of the KMS with a local one. AWS and Google tie the hash to the key's size.
     func matchesHMAC(_ value: Secret, compute: ([UInt8], HashAlgorithm) throws -> [UInt8]) throws -> Bool {
         let hash = [HashAlgorithm.sha1, .sha224, .sha384, .sha512].first { $0.length == value.count } ?? .sha256

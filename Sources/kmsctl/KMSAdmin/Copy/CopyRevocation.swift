@@ -17,6 +17,7 @@ struct CopyRevocation {
 
     /// Returns nil if the key has no copy.
     mutating func revokeCopies(of key: Sobject) throws -> KeyTransfer.Outcome? {
+        guard !destination.isGroupMissing else { return nil }
         if privateKeys == nil {
             destination.kms.forgetResponses()
             privateKeys = Dictionary(
