@@ -13,7 +13,7 @@ struct SiteRemove: ParsableCommand {
         CommandConfiguration(
             commandName: "remove", abstract: "Delete a site's keys and certificates from the KMS.",
             discussion:
-                "Remove its server block first. With kmsd, you can restore the objects for seven days. With other KMSs, the deletion is final. A server that renews by itself deletes its own files, and says how to delete the key."
+                "Remove its server block first. With kmsd, you can restore the objects for seven days. With other KMSs, the deletion is final. Without a login, a server that renews by itself deletes only its own files, and says how to delete the key."
         )
     }
 
