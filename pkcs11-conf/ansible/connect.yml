@@ -13,6 +13,12 @@
   register: kms_credential_test
   changed_when: false
   failed_when: false
+- name: Stop for a server that cannot reach the KMS
+  ansible.builtin.fail:
+    msg: >-
+      {{ kms_credential_test.stderr }}. If the KMS has another address or CA, run the playbook with
+      -e kms_reconnect={{ inventory_hostname }}.
+  when: kms_credential_test.rc | default(0) == 3
 - name: Stop for a server that the KMS does not accept
   ansible.builtin.fail:
     msg: >-

@@ -30,7 +30,10 @@ FIVE = [f"{name}.example.com" for name in ("a", "b", "c", "d", "e")]
 HOOKED, WWW = "hooked.example.com", "www.example.com"
 TIMERS = ("kms-nginx-sync", "kms-renewer")
 # In place of SSH, this enters the machine whose process ID is the host's address.
-SSH = '#!/bin/bash\nHOME=/root exec nsenter --all --root --wdns=/root --target "${@: -2:1}" sh -c "${@: -1}"\n'
+SSH = """#!/bin/bash
+[ -e "/proc/${@: -2:1}" ] || exit 255
+HOME=/root exec nsenter --all --root --wdns=/root --target "${@: -2:1}" sh -c "${@: -1}"
+"""
 # What the first release of the playbook wrote for a site.
 RELEASED_BLOCKS = """server {
     include /etc/nginx/kms/acme-challenge.inc;
@@ -314,7 +317,8 @@ def test_a_server_without_a_route_to_the_kms(fleet):
         finally:
             web.shell("ip link set eth0 up")
         wait_until(lambda: web.machine("kmsctl", "nginx", "check", check=False).returncode == 0, "handshakes")
-    assert "kms.example.com:8443" in output and "Check that the KMS runs" in output
+    assert "kms.example.com:8443" in output and "check that the KMS is running" in output
+    assert "was removed" not in output
 
 
 def test_a_skipped_site(fleet):
@@ -428,7 +432,7 @@ def test_the_section_for_own_templates(packages, tmp_path):
 
 def planned(binaries, folder: Path, files: dict[str, str], has_certificate: bool = True) -> list[dict]:
     """What server_blocks.py plans for the site www.example.com, with these files beside Debian's layout."""
-    files = {"nginx.conf": "http { include conf.d/*.conf; include sites-enabled/*; }"} | files
+    files = {"nginx.conf": "events {} http { include conf.d/*.conf; include sites-enabled/*; }"} | files
     for name in ("conf.d", "sites-enabled"):
         (folder / name).mkdir()
     for name, text in files.items():
