@@ -45,7 +45,7 @@ def start(host, first_site):
 
 def test_doctor_and_sbom(host, first_site):
     assert "no backup has been tested" in host.shell("podman exec web kmsctl doctor")
-    steps = re.sub(r"(master\.key|--volume) /", r"\1 $PWD/", code_block("container.md", "test-backup"), count=3)
+    steps = re.sub(r"(:\S+|--volume) /", r"\1 $PWD/", code_block("container.md", "test-backup"))
     assert "is the current master key" in host.shell("mkdir safe backup\n" + steps + steps)
     assert "All steps pass." in host.shell("podman exec web kmsctl doctor")
     for container, names in {

@@ -35,7 +35,9 @@ def center(request, root, debs, tmp_path_factory):
         installed = [damages.packages(machine) for machine in machines]
         kms.shell("apt-get install kmsctl lego ca-certificates" + " kmsd" * (request.param != "cluster"))
         web.shell("apt-get install kms-nginx")
-        # The administrator's own files for the cluster are no part of our setup.
+        # The administrator's own files, for alarms and for the cluster, are no part of our setup.
+        for machine in machines:
+            set_alarm(machine)
         if request.param == "cluster":
             center.start_cluster()
         written = [damages.files(machine) for machine in machines]
@@ -44,10 +46,16 @@ def center(request, root, debs, tmp_path_factory):
         set_up(center, web)
         if not center.cluster:
             kms.prove_backup()
+            kms.shell("systemctl start kmsd-backup")
+        web.shell("kmsctl nginx delete-key-files --yes")
         center.damages = list(damages.of_the_kms(kms))
         for machine, files, names in zip(machines, written, installed, strict=True):
             center.damages += [*damages.of_files(machine, files), *damages.of_packages(machine, names)]
         yield center
+
+
+def set_alarm(machine):
+    machine.machine.write("/etc/kms-pkcs11/status.conf", "KMSCTL_ALARM=/bin/true\n")
 
 
 def join(center, web, options: str = ""):
@@ -65,6 +73,7 @@ def set_up(center, web):
     second = center.add_server()
     second.shell("apt-get install python3-certbot-nginx kms-nginx; systemctl stop nginx")
     second.machine.write(SITE, re.sub(r"(?m)^.*/etc/letsencrypt/.*\n", "", web.machine.read(SITE)))
+    set_alarm(second)
     join(center, second)
     second.shell("systemctl start nginx")
     center.balance(second)
@@ -109,6 +118,8 @@ def restarts_and_renews(center) -> bool:
 def follow(center, machine, remedy: str):
     """Runs the remedy's first command, with this setup's values."""
     print(f"  {machine.name}: {remedy}")
+    # No damage disables a login.
+    remedy = remedy.rpartition("if its login is disabled. ")[2]
     command = re.search("`([^`]+)`", remedy)[1]
     for word, value in {"GROUP": "web", "ADDRESS": EMAIL, "COPY": "/root/lost", "URL": center.directory}.items():
         command = command.replace(word, value)
@@ -199,8 +210,6 @@ def test_each_damage(center):
 
 def test_leaving(center):
     """web1 has a rotated key and no key file, and web2 has joined without one."""
-    center.kms.shell(":" if center.cluster else "systemctl start kmsd-backup")
-    center.servers["web1"].shell("kmsctl nginx delete-key-files --yes")
     for web in center.servers.values():
         advice = web.shell("! kmsctl nginx adopt --undo --yes")
         assert "--cert-name" in advice

@@ -232,10 +232,10 @@ def test_a_compromised_key(center):
 
 
 def test_a_compromised_key_that_certbot_has_used(center):
-    """Pebble lets only certbot's own account revoke its certificate, so that step is left."""
+    """The key signs the revocation of the certificate that certbot's account has ordered."""
     (old,) = serials(center)
-    command = emergency("kmsctl site rotate", HOST)
-    assert "certbot revoke" in center.kms.shell(f"! {command} --yes")
+    output = center.kms.shell(emergency("kmsctl site rotate", HOST) + " --yes")
+    assert output.count("The CA has confirmed the revocation") == 2
     (new,) = serials(center)
     assert new != old and center.is_revoked(old)
 

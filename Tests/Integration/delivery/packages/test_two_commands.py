@@ -102,7 +102,8 @@ def test_adoption_renewal_and_undo(server, pebble):
         assert new != first and set(new["subjectAltName"]) == set(first["subjectAltName"])
         assert "but one has a warning" in server.shell("systemctl start kms-nginx-sync; kmsctl doctor")
         assert server.shell(journal) == lines
-        assert "also removes the API key" in server.shell("kmsctl nginx adopt --undo --yes")
+        assert "a key that a rotation has replaced" in server.shell("! kmsctl nginx adopt --undo --yes")
+        assert "also removes the API key" in server.shell("kmsctl nginx adopt --undo --yes --accept-loss")
     assert sorted(server.shell(TREE).splitlines()) == sorted(before.splitlines()) and served(server, pebble) == first
     kept = "/var/lib/kms-renew/kmsctl-renew/shop-*.crt"
     assert new["serialNumber"] in server.shell(f"openssl x509 -noout -serial -in {kept}; rm {kept}")
@@ -115,6 +116,6 @@ def test_removal(server):
         "kmsctl nginx delete-key-files --yes --allow-no-backup; systemctl restart nginx; systemctl start kms-nginx-sync"
     )
     printed = server.shell(code_block("self-renewal.md", "kmsctl site remove").rstrip() + " --yes")
-    server.shell(next(line for line in printed.splitlines() if "kmsctl key delete" in line) + " --yes")
+    assert "Removed the keys and certificates" in printed
     left = server.shell("kmsctl key list; systemctl list-timers --all; find /etc/nginx /var/lib/kms-renew /run/nginx*")
     assert "shop" not in left and "-sync" not in left and "nginx/kms" not in left
