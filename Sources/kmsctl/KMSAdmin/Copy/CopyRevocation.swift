@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
+import KMSBackend
 import KMSModel
 
 /// Stops the copies of compromised keys. Other revocations stay in the source, because an operator may only be retiring
