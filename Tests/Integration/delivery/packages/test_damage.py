@@ -37,7 +37,7 @@ def center(request, root, debs, tmp_path_factory):
         web.shell("apt-get install kms-nginx")
         # The administrator's own files, for alarms and for the cluster, are no part of our setup.
         for machine in machines:
-            set_alarm(machine)
+            machine.set_alarm()
         if request.param == "cluster":
             center.start_cluster()
         written = [damages.files(machine) for machine in machines]
@@ -52,10 +52,6 @@ def center(request, root, debs, tmp_path_factory):
         for machine, files, names in zip(machines, written, installed, strict=True):
             center.damages += [*damages.of_files(machine, files), *damages.of_packages(machine, names)]
         yield center
-
-
-def set_alarm(machine):
-    machine.machine.write("/etc/kms-pkcs11/status.conf", "KMSCTL_ALARM=/bin/true\n")
 
 
 def join(center, web, options: str = ""):
@@ -73,7 +69,7 @@ def set_up(center, web):
     second = center.add_server()
     second.shell("apt-get install python3-certbot-nginx kms-nginx; systemctl stop nginx")
     second.machine.write(SITE, re.sub(r"(?m)^.*/etc/letsencrypt/.*\n", "", web.machine.read(SITE)))
-    set_alarm(second)
+    second.set_alarm()
     join(center, second)
     second.shell("systemctl start nginx")
     center.balance(second)

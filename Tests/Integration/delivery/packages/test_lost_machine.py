@@ -113,6 +113,10 @@ def test_a_lost_machine(center):
     for _ in range(2):
         center.run_timers()
     assert center.serial(web, WWW) != old and center.serial(web, SHOP)
-    center.kms.shell(code_block("backup.md", "kmsd test-backup"))
+    center.kms.prove_backup()
+    web.shell("kmsctl nginx delete-key-files --yes")
+    for machine in (web, center.kms):
+        machine.set_alarm()
+    center.run_timers()
     for machine in (web, center.kms):
         assert "warning" not in machine.shell("kmsctl status")
