@@ -36,7 +36,7 @@ def center(request, root, debs, tmp_path_factory):
         kms.shell("apt-get install kmsctl lego ca-certificates" + " kmsd" * (request.param != "cluster"))
         web.shell("apt-get install kms-nginx")
         # The administrator's own files, for alarms and for the cluster, are no part of our setup.
-        for machine in machines:
+        for machine in machines if center.is_fleet else [web]:
             machine.set_alarm()
         if request.param == "cluster":
             center.start_cluster()
@@ -47,7 +47,7 @@ def center(request, root, debs, tmp_path_factory):
         if not center.cluster:
             kms.prove_backup()
             kms.shell("systemctl start kmsd-backup")
-        web.shell("kmsctl nginx delete-key-files --yes")
+        web.shell("kmsctl nginx delete-key-files --yes" + " --allow-no-backup" * bool(center.cluster))
         center.damages = list(damages.of_the_kms(kms))
         for machine, files, names in zip(machines, written, installed, strict=True):
             center.damages += [*damages.of_files(machine, files), *damages.of_packages(machine, names)]
@@ -141,7 +141,8 @@ def end_backoff(center):
 def check(center, damage):
     damage.machine.shell(damage.script)
     center.run_timers()
-    failures = findings(center, "failure")
+    # A failed backup stops neither.
+    failures = [found for found in findings(center, "failure") if found[1].get("kind") != "backup-failed"]
     works = restarts_and_renews(center)
     assert works == (not failures), f"status said {[one for _, one in failures] or 'ok'}"
     if works:
