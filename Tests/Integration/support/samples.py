@@ -39,6 +39,7 @@ def render_openssl_cnf(target: Path, module: Path, pin: str) -> Path:
         "openssl.cnf",
         target,
         {
+            "/etc/ssl/openssl.cnf": os.environ.get("SYSTEM_OPENSSL_CONF", "/etc/ssl/openssl.cnf"),
             "/usr/lib/x86_64-linux-gnu/engines-3": engines_directory(),
             "/usr/lib/kms-pkcs11/kms_pkcs11.so": str(module),
             "PIN=file:/etc/kms-pkcs11/api-key": f"PIN={pin}",

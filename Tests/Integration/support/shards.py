@@ -110,7 +110,11 @@ def openssl_variables(version: str) -> dict[str, str]:
     (engine,) = Path("/usr/lib").glob("*/engines-3/pkcs11.so")
     (prefix / "lib/engines-3").mkdir(exist_ok=True)
     shutil.copy(engine, prefix / "lib/engines-3")
-    return {"PATH": f"{prefix}/bin:{os.environ['PATH']}", "LD_LIBRARY_PATH": str(prefix / "lib")}
+    return {
+        "PATH": f"{prefix}/bin:{os.environ['PATH']}",
+        "LD_LIBRARY_PATH": str(prefix / "lib"),
+        "SYSTEM_OPENSSL_CONF": str(prefix / "ssl/openssl.cnf"),
+    }
 
 
 def is_within(test: str, place: str) -> bool:

@@ -100,7 +100,8 @@ def test_adoption_renewal_and_undo(server, pebble):
         wait_until(lambda: "certificate deployed" in server.shell(journal), "the timer's renewal", interval=0.5)
         new, lines = served(server, pebble), server.shell(journal)
         assert new != first and set(new["subjectAltName"]) == set(first["subjectAltName"])
-        assert "but one has a warning" in server.shell("systemctl start kms-nginx-sync; kmsctl doctor")
+        diagnosis = server.shell("systemctl start kms-nginx-sync; kmsctl doctor")
+        assert "but one has a warning" in diagnosis, diagnosis
         assert server.shell(journal) == lines
         assert "a key that a rotation has replaced" in server.shell("! kmsctl nginx adopt --undo --yes")
         assert "also removes the API key" in server.shell("kmsctl nginx adopt --undo --yes --accept-loss")
@@ -115,7 +116,8 @@ def test_removal(server):
     server.shell(
         "kmsctl nginx delete-key-files --yes --allow-no-backup; systemctl restart nginx; systemctl start kms-nginx-sync"
     )
-    printed = server.shell(code_block("self-renewal.md", "kmsctl site remove").rstrip() + " --yes")
-    assert "Removed the keys and certificates" in printed
+    removal = code_block("self-renewal.md", "kmsctl site remove").rstrip() + " --yes"
+    printed = server.shell(removal, KMSCTL_SESSION="/root/none")
+    server.shell(next(line for line in printed.splitlines() if "kmsctl key delete" in line) + " --yes")
     left = server.shell("kmsctl key list; systemctl list-timers --all; find /etc/nginx /var/lib/kms-renew /run/nginx*")
     assert "shop" not in left and "-sync" not in left and "nginx/kms" not in left
