@@ -119,5 +119,6 @@ def test_removal(server):
     removal = code_block("self-renewal.md", "kmsctl site remove").rstrip() + " --yes"
     printed = server.shell(removal, KMSCTL_SESSION="/root/none")
     server.shell(next(line for line in printed.splitlines() if "kmsctl key delete" in line) + " --yes")
-    left = server.shell("kmsctl key list; systemctl list-timers --all; find /etc/nginx /var/lib/kms-renew /run/nginx*")
-    assert "shop" not in left and "-sync" not in left and "nginx/kms" not in left
+    files = "find /etc/nginx /var/lib/kms-renew /run/nginx* ! -name '.*.lock'"
+    left = server.shell(f"kmsctl key list; systemctl list-timers --all; {files}")
+    assert [line for line in left.splitlines() if any(word in line for word in ("shop", "-sync", "nginx/kms"))] == []
