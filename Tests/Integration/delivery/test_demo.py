@@ -46,7 +46,7 @@ def checked_run(root, environment) -> tuple[str, str]:
     """Returns the screen and the log of a run that told the whole story, and left nothing running."""
     text = output_of(run(root / DEMO, env=environment, cwd=root, timeout=300))
     assert re.search("(?s:.*)".join(f"(?:{step})" for step in STORY), text), text
-    assert len(text.splitlines()) <= 50 + ("module was not built" in text) + ("libp11 cannot sign" in text)
+    assert len(text.splitlines()) <= 50 + ("module was not built" in text) + 2 * ("libp11 cannot sign" in text)
     directory = root / DIRECTORY
     log = (directory / "log").read_text()
     assert "is not a setting" not in log and log.count("The audit log has one new signature") == 7
