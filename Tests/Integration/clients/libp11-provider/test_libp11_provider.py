@@ -3,7 +3,7 @@
 import pytest
 
 from clients.tls_client import both_versions, visit
-from kms import P256_KEY, RSA_KEY
+from kms import P256_KEY, RSA_KEY, write_configuration
 from pages import code_block
 from processes import output_of, run
 from services.custom_nginx import CustomNginx, http, server
@@ -12,10 +12,11 @@ pytestmark = [pytest.mark.slow, pytest.mark.provider]
 
 
 @pytest.fixture
-def environment(binaries, kms, module_env, tmp_path):
+def environment(binaries, kms, module_configuration, module_env, tmp_path):
+    write_configuration(module_configuration, kms.ca_file, api_key=f"file:{kms.api_key_file}")
     settings = code_block("provider.md", "pkcs11prov")
     settings = settings.replace("/usr/lib/kms-pkcs11/kms_pkcs11.so", str(binaries.module))
-    (tmp_path / "libp11.cnf").write_text(settings.replace("/etc/kms-pkcs11/api-key", str(kms.api_key_file)))
+    (tmp_path / "libp11.cnf").write_text(settings)
     return module_env | {"OPENSSL_CONF": str(tmp_path / "libp11.cnf")}
 
 
