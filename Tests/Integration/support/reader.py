@@ -45,8 +45,12 @@ class Operator:
         result = self.machine(
             "bash", "-x", "-e", "-o", "pipefail", "-c", script, env=ENVIRONMENT | environment, check=False, timeout=300
         )
-        assert result.returncode == 0, output_of(result)
+        assert result.returncode == 0, output_of(result) + self.journal()
         return output_of(result)
+
+    def journal(self) -> str:
+        """The last lines, because systemctl does not say why a service has failed."""
+        return output_of(self.machine("journalctl", "--lines=30", check=False))
 
     def do(self, examples: list[Block], folder: str = "/root", **environment: str) -> str:
         """Does what examples of a page say."""
