@@ -89,6 +89,7 @@ final class SimulatedRenewer: ACMEClient {
             #require(try RenewerFolder.all(in: folder.path).first), session: SharedSession { self.kms },
             rules: CertificateRules(in: context, anchors: TrustAnchors([], in: context)) { self.web.clock.time })
         renewer.acmeClient = { _ in self }
+        renewer.legoUser = { nil }
         return renewer
     }
 

@@ -19,6 +19,7 @@ package final class Renewer {
     package let session: SharedSession
     let rules: CertificateRules
     package var acmeClient: (ACMESettings) -> any ACMEClient = { $0.lego }
+    package var legoUser: () throws -> LegoUser? = LegoUser.ifRoot
     /// The variables of the process that runs its renewals.
     var inherited: [String: String] = ProcessInfo.processInfo.environment
     /// How the renewer reaches the KMS; nil if its session was given to it.
@@ -95,7 +96,7 @@ package final class Renewer {
             server: server(of: record), challenge: usesHTTP ? ["--http", "--http.webroot", folder.webroot] : [])
         if usesHTTP { acme.options = acme.options.withoutDNS }
         if let record { acme.request(record.preferences) }
-        acme.user = try LegoUser.ifRoot()
+        acme.user = try legoUser()
         var job = RenewalJob(
             key: key, store: ChainStore(file: nil), acme: acme, state: try state(ofKey: key), rules: rules,
             connect: session.get)
