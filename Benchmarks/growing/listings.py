@@ -3,6 +3,7 @@
 
 import os
 import resource
+import statistics
 import subprocess
 from collections.abc import Callable
 
@@ -12,6 +13,8 @@ from servers import Failure
 
 # Ten times the keys cost at most twelve times as much.
 TWELVEFOLD = Exponent(1.08)
+# The machine's speed varies. A short run can fit into a fast moment and a long one cannot, so each size runs this long.
+SECONDS = 10
 KEYTOOL = "-providerClass sun.security.pkcs11.SunPKCS11 -providerArg java.cfg -keystore NONE -storetype PKCS11"
 COMMANDS = {
     "pkcs11-tool -O": "pkcs11-tool --module {module} -O --login --pin env:PIN",
@@ -42,7 +45,10 @@ def cpu_seconds(command: str) -> Callable[[Stage], float]:
 
         if not (folder / "cert9.db").exists():
             seconds("certutil -d sql:. -N --empty-password")
-        return min(seconds(command.format(module=one.module)) for _ in range(3))
+        times: list[float] = []
+        while sum(times) < SECONDS:
+            times.append(seconds(command.format(module=one.module)))
+        return statistics.fmean(times)
 
     return measure
 
