@@ -100,7 +100,8 @@ def test_adoption_renewal_and_undo(server, pebble):
         wait_until(lambda: "certificate deployed" in server.shell(journal), "the timer's renewal", interval=0.5)
         new, lines = served(server, pebble), server.shell(journal)
         assert new != first and set(new["subjectAltName"]) == set(first["subjectAltName"])
-        diagnosis = server.shell("systemctl start kms-nginx-sync; kmsctl doctor")
+        # Until its next backup, kmsd warns of the new key.
+        diagnosis = server.shell("kmsd backup; systemctl start kms-nginx-sync; kmsctl doctor")
         assert "but one has a warning" in diagnosis, diagnosis
         assert server.shell(journal) == lines
         assert "a key that a rotation has replaced" in server.shell("! kmsctl nginx adopt --undo --yes")
@@ -113,9 +114,9 @@ def test_adoption_renewal_and_undo(server, pebble):
 def test_removal(server):
     adopt(server)
     server.shell("apt-get install --reinstall kmsctl; systemctl is-active kms-nginx-sync.timer")
-    server.shell(
-        "kmsctl nginx delete-key-files --yes --allow-no-backup; systemctl restart nginx; systemctl start kms-nginx-sync"
-    )
+    # This also waits for the timer's sync, which would find NGINX stopped during the restart.
+    server.shell("kmsctl nginx delete-key-files --yes --allow-no-backup; systemctl start kms-nginx-sync")
+    server.shell("systemctl restart nginx; systemctl start kms-nginx-sync")
     removal = code_block("self-renewal.md", "kmsctl site remove").rstrip() + " --yes"
     printed = server.shell(removal, KMSCTL_SESSION="/root/none")
     server.shell(next(line for line in printed.splitlines() if "kmsctl key delete" in line) + " --yes")
