@@ -22,8 +22,6 @@ MIB = 1 << 20
 P256 = bytes.fromhex("06082a8648ce3d030107")
 AES = {ck.CKA_CLASS: ck.CKO_SECRET_KEY, ck.CKA_KEY_TYPE: ck.CKK_AES, ck.CKA_ENCRYPT: True, ck.CKA_DECRYPT: True}
 READABLE = {ck.CKA_SENSITIVE: False, ck.CKA_EXTRACTABLE: True}
-# A busy machine can only add trips, so a count above the goal is repeated.
-ATTEMPTS = 4
 
 # Prepares, yields, and then does what is counted. A second yield ends the count before the job cleans up.
 Job = Callable[[ck.Session], Iterator[None]]
@@ -52,7 +50,7 @@ class Client:
             run(*command, env=self.environment | {"PIN": self.pin} | variables, input=bytes(32))
             return self.counter.trips - before
 
-        return _fewest(count, goal)
+        return self.counter.fewest(count, goal)
 
     def pkcs11_tool(self, key_id: str, goal: int = 5) -> int:
         options = f"--login --pin env:PIN --sign --id {key_id} -m ECDSA"
@@ -69,7 +67,7 @@ class Client:
         return self.program(goal, "openssl", "pkeyutl", *providers, "-sign", "-inkey", key, **variables)
 
     def calls(self, job: str, goal: int) -> int:
-        return _fewest(partial(self._calls, job), goal)
+        return self.counter.fewest(partial(self._calls, job), goal)
 
     def _calls(self, job: str) -> int:
         command = [sys.executable, __file__, str(self.module), job]
@@ -84,13 +82,6 @@ class Client:
                 host.stdin.write(b"\n")
         assert host.returncode == 0, f"{job} failed"
         return readings[1] - readings[0]
-
-
-def _fewest(count: Callable[[], int], goal: int) -> int:
-    counts = [count()]
-    while counts[-1] > goal and len(counts) < ATTEMPTS and counts[-2:-1] != counts[-1:]:
-        counts.append(count())
-    return min(counts)
 
 
 def _aes_key(session: ck.Session) -> int:

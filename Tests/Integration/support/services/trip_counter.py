@@ -4,6 +4,7 @@
 import re
 import socket
 import time
+from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import dataclass
 
@@ -11,6 +12,8 @@ from services.tls_front import Relay
 
 # A response waits so long. So concurrent requests count once, and one whose client has left does not count.
 HOLD_SECONDS = 0.03
+# On a busy machine, a client can need longer to leave or to send its other requests.
+LONG_HOLD_SECONDS = 0.3
 
 
 @dataclass
@@ -28,7 +31,19 @@ class TripCounter(ExitStack):
     def __init__(self) -> None:
         super().__init__()
         self.trips = 0
+        self.hold_seconds = HOLD_SECONDS
         self._ports: dict[int, int] = {}
+
+    def fewest(self, count: Callable[[], int], goal: int) -> int:
+        """A busy machine can only add trips, so a count above the goal is repeated with the long hold."""
+        first = count()
+        if first <= goal:
+            return first
+        self.hold_seconds = LONG_HOLD_SECONDS
+        try:
+            return min(first, count())
+        finally:
+            self.hold_seconds = HOLD_SECONDS
 
     def port_for(self, server: int) -> int:
         if server not in self._ports:
@@ -59,7 +74,7 @@ class CountingRelay(Relay):
             connection.asked_at, connection.is_held = max(connection.asked_at, self._counter.trips), True
         elif connection.is_held:
             connection.is_held, trips = False, connection.asked_at + 1
-            time.sleep(HOLD_SECONDS)
+            time.sleep(self._counter.hold_seconds)
             if not connection.has_ended:
                 self._counter.trips = max(self._counter.trips, trips)
 
