@@ -42,8 +42,12 @@ extension Token {
         // The key may be gone or changed: let the next search ask.
         if error.kind == .notFound { invalidateObjects() }
         let usual = error.kind == .forbidden ? "Check the key's state and the credential's permissions or policy." : nil
-        let line =
-            "\(what): \(error.message)" + (error.isOutage ? "" : Refusal.suffix(mechanism, error.remedy ?? usual))
+        var line = "\(what): \(error.message)"
+        if !error.isOutage {
+            line += Refusal.suffix(mechanism, error.remedy ?? usual)
+        } else if case .creation = purpose {
+            line += ". If the request has reached the KMS, the object may exist. List the objects before you try again."
+        }
         switch (error.kind, purpose) {
         case (.cancelled, _): break
         // A C_Logout of another thread is the host's own doing.

@@ -26,6 +26,7 @@ def test_a_lost_response_creates_one_key(writer, server, end):
     with pytest.raises(ck.Refused, match="CKR_DEVICE_ERROR"):
         writer.generate(label=label)
     assert server.count(CREATE) == 1
+    assert "the object may exist" in writer.log()
     writer.logout()
     writer.login(pin=writer.pin)
     assert len(writer.find(label=label, kind=SECRET)) == 1
