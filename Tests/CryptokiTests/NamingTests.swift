@@ -92,16 +92,15 @@ struct NamingTests {
     }
 
     @Test(
-        "Of several private keys the label means the one of that name, for who takes the first and who takes the last")
-    func sharedLabel() throws {
+        "Of several key pairs, a label finds the one of that name, which a listing has last", arguments: [false, true])
+    func sharedLabel(isPublic: Bool) throws {
         let rig = try Rig()
-        let named = try rig.pair(token: true).privateKey
-        let others = try (0..<4).map { _ in try rig.pair(token: true).privateKey }
+        let handles = try (0..<4).map { _ in try rig.pair(token: true) }.map { isPublic ? $0.publicKey : $0.privateKey }
         let other = try rig.otherProcess()
-        let isPrivate = TestAttribute(CKA_CLASS, CKO_PRIVATE_KEY)
-        let found = try other.find(template(isPrivate, TestAttribute(CKA_LABEL, "pair")))
-        #expect(found.first == named && Set(found) == Set(others + [named]))
-        #expect(try other.find(template(isPrivate)) == found.reversed())
+        let kind = TestAttribute(CKA_CLASS, isPublic ? CKO_PUBLIC_KEY : CKO_PRIVATE_KEY)
+        #expect(try other.find(template(kind, TestAttribute(CKA_LABEL, "pair"))) == [handles[0]])
+        let listed = try other.find(template(kind))
+        #expect(listed.last == handles[0] && Set(listed) == Set(handles))
     }
 
     @Test("A label of the public key alone does not rename the pair")

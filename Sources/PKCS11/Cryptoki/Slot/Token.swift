@@ -147,14 +147,16 @@ package final class Token: Sendable {
         let template = template.mappingID { id in
             String(validating: id, as: UTF8.self).map { Array(backend.shortName($0).utf8) } ?? id
         }
+        let hidden = pairs.withLock { $0.hidden }
+        let isListing = SearchScope(template) == .everything
         if template.token != false {
             try store.requireRoom()
             let deadline = deadline()
             if try login.canRead(deadline: deadline) {
                 // A host that reads its configuration again searches without naming anything, and need not log in again.
-                if case .everything = SearchScope(template), login.credential.follow(deadline) { store.invalidate() }
-                found = try findInAnyVersion(template)
-                found = sharedLabels.ordered(found, hasLabel: template.label != nil)
+                if isListing, login.credential.follow(deadline) { store.invalidate() }
+                found = try findInAnyVersion(template).filter { !hidden.contains($0.handle) }
+                found = sharedLabels.chosen(found, isLookup: !isListing)
                 if template.value(CKA_ID) != nil { found = oneOfEachKey(found) }
                 if let value = template.value(CKA_VALUE) { found += try data(value, template) }
             } else if !hasAdvised.exchange(true, ordering: .relaxed) {
@@ -173,10 +175,7 @@ package final class Token: Sendable {
         if found.isEmpty, template.number(CKA_CLASS) == CKO_CERTIFICATE, !storesCertificates {
             Log.info("C_FindObjects finds no certificate, and this KMS stores none; set certificates or object_dir")
         }
-        let hidden = pairs.withLock { $0.hidden }
-        found.removeAll { hidden.contains($0.handle) }
         // A listing also has the old versions, whose expiry is normal.
-        let isListing = SearchScope(template) == .everything
         for object in found where !isListing || object.key?.state == .active { warnOfExpiry(object, rereading: false) }
         let isLoggedIn = login.isLoggedIn
         return found.filter { isLoggedIn || !$0.isPrivate }.map(\.handle)
