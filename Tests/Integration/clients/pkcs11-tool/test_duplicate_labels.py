@@ -11,7 +11,9 @@ from samples import render_openssl_cnf
 
 @pytest.mark.parametrize("second_id", ["a1", "a2"])
 def test_programs_agree(own, second_id):
-    generation = ("--keypairgen", "--key-type", "rsa:2048", "--label", "twice", "--id")
+    # Names are unique in the whole KMS, which the tests share.
+    label = f"twice-{second_id}"
+    generation = ("--keypairgen", "--key-type", "rsa:2048", "--label", label, "--id")
     own.login(*generation, "a1")
     first = own.file("first.pub", public_key(own, "--id", "a1"))
     own.login(*generation, second_id)
@@ -19,9 +21,9 @@ def test_programs_agree(own, second_id):
 
     signature = own.output("--sign", "--mechanism", "SHA256-RSA-PKCS", "--id", "a1", "--input-file", message)
     verify_message(first, "sha256", message, own.file("signature", signature))
-    for selector in (("--id", "a1"), ("--label", "twice")):
+    for selector in (("--id", "a1"), ("--label", label)):
         assert public_key(own, *selector) == first.read_bytes(), selector
-    for selector in ("object=twice", "id=%a1"):
+    for selector in (f"object={label}", "id=%a1"):
         for kind in ("private", "public"):
             assert public_key_by_libp11(own, selector, kind) == first.read_bytes(), (selector, kind)
     assert own.listed("privkey").count("Private Key Object") == 2
