@@ -16,6 +16,7 @@ RELEASES = [
     "format-6-e00f0182",
     "format-6-f4f639f6",
     "format-6-b82171b2",
+    "format-7-8ca51352",
 ]
 OLDEST = 0
 NEWEST = -1

@@ -23,7 +23,7 @@ from services.data_center import KMS_ADDRESS, DataCenter, network
 
 pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(5400)]
 
-LAST_RELEASE = "b82171b2"
+LAST_RELEASE = "8ca51352"
 WWW, SHOP = "www.example.com", "shop.example.com"
 DATA = "/var/lib/kmsd/data"
 LOGIN = f"kmsctl login --user admin@localhost --endpoint https://kms.example.com:8443 --ca-file {DATA}/ca.pem"

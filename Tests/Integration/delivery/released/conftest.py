@@ -1,13 +1,10 @@
 """Each release's kmsd data, as record.py has recorded it."""
 
-import json
-import sqlite3
-from contextlib import closing
 from pathlib import Path
 
 import pytest
+from recorded_kmsd import facts_of, private_file, restored_kmsd
 
-from kms import KMS
 from releases import SAMPLES, releases_with
 
 
@@ -17,26 +14,26 @@ def release(request) -> Path:
 
 
 @pytest.fixture
-def facts(release) -> dict:
-    return json.loads((release / "facts.json").read_text())
+def sample_folder(release) -> Path:
+    """The sample of kmsd that the fixtures below use. A file of tests can choose another of the release."""
+    return release
 
 
 @pytest.fixture
-def old(binaries, release, facts, tmp_path):
-    """A data directory as the release left it."""
-    kms = KMS(binaries, tmp_path)
-    kms.data.mkdir(mode=0o700)
-    with closing(sqlite3.connect(kms.data / "kmsd.sqlite")) as database:
-        database.executescript((release / "kmsd.sql").read_text())
-        database.execute("PRAGMA journal_mode = WAL")
-    for name, text in facts["files"].items():
-        (kms.data / name).write_text(text)
-    for name, digits in facts.get("binary_files", {}).items():
-        (kms.data / name).write_bytes(bytes.fromhex(digits))
-    kms.password_file.write_text(facts["password"])
-    for file in (kms.password_file, *kms.data.iterdir()):
-        file.chmod(0o600)
-    return kms
+def facts(sample_folder) -> dict:
+    return facts_of(sample_folder)
+
+
+@pytest.fixture
+def master_key(facts, tmp_path) -> Path:
+    """The operator's copy of the master key."""
+    return private_file(tmp_path / "safe/master.key", facts["master_key"])
+
+
+@pytest.fixture
+def old(binaries, sample_folder, tmp_path):
+    """kmsd's folders as the release left them."""
+    return restored_kmsd(binaries, sample_folder, tmp_path)
 
 
 @pytest.fixture

@@ -11,17 +11,19 @@ import base64
 import gzip
 import json
 import os
-import shutil
 import socket
 import sqlite3
 import sys
 import tempfile
+import time
 from contextlib import closing
 from pathlib import Path
 
 from recorded_fleet import record_fleet, record_theft
 from recorded_host import record_host
+from recorded_kmsd import backup_folder, key_folder, private_file, record_backup, record_folders
 from recorded_reports import record_reports
+from recorded_service import record_service
 
 from certificates import Authority
 from interface import interface
@@ -61,13 +63,72 @@ def fill(kms: KMS) -> list[list]:
     ]
 
 
-def record_backup(kms: KMS, folder: Path):
-    """An SQL dump would lose the file's header. The test of the backup leaves its proof in the data folder."""
-    backup = kms.directory / "backup"
-    run(kms.program, "backup", "--data", kms.data, backup)
-    saved_key = shutil.copy(kms.data / "master.key", kms.directory)
-    run(kms.program, "test-backup", "--data", kms.data, "--master-key-file", saved_key, backup)
-    (folder / "backup.gz.base64").write_bytes(base64.encodebytes(gzip.compress(backup.read_bytes(), mtime=0)))
+def describe(kms: KMS) -> dict:
+    return {"lists": {path: kms.ask("GET", path) for path in LISTS}, "log": kms.ask("GET", "/sys/v1/logs")["hits"]}
+
+
+def create_app(kms: KMS, name: str) -> str:
+    kms.run_kmsctl("app", "create", name, "--group", kms.group)
+    return api_key_of(kms, name)
+
+
+def api_key_of(kms: KMS, app: str) -> str:
+    file = kms.directory / f"{app}-{time.monotonic_ns()}"
+    kms.run_kmsctl("app", "show-key", app, "--output", file)
+    return file.read_text().strip()
+
+
+def create_key(kms: KMS, name: str) -> list:
+    """Answers a request that uses the new key, with its constant answer."""
+    kms.ask("POST", "/crypto/v1/keys", {"name": name, "obj_type": "HMAC", "key_size": 256}, f"Basic {kms.api_key}")
+    body = {"key": {"name": name}, "alg": "SHA256", "data": TEXT}
+    return ["/crypto/v1/mac", body, kms.ask("POST", "/crypto/v1/mac", body, f"Basic {kms.api_key}")]
+
+
+def revoke_after_backup(kms: KMS, folder: Path) -> dict:
+    """Replaces an API key, deletes an app, revokes a key and soft-deletes another, all after a backup."""
+    api_keys = {name: create_app(kms, name) for name in ("replaced", "deleted")}
+    uses = {name: create_key(kms, name) for name in ("revoked", "soft-deleted")}
+    backups = record_backup(kms, folder / "earlier-backup.gz.base64")
+    kms.run_kmsctl("app", "reset-key", "replaced")
+    kms.run_kmsctl("app", "delete", "deleted", "--yes")
+    kms.run_kmsctl("key", "revoke", "revoked", "--compromised", "--yes")
+    kms.run_kmsctl("key", "delete", "soft-deleted", "--yes")
+    return {
+        "backups": backups,
+        "revoked_api_keys": api_keys,
+        "new_api_key": api_key_of(kms, "replaced"),
+        "revoked_use": uses["revoked"],
+        "deleted_uses": [uses["soft-deleted"]],
+    }
+
+
+def record_tested_backup(kms: KMS, folder: Path) -> dict[str, str]:
+    """The test of the backup leaves its proof in the data folder."""
+    backups = record_backup(kms, folder / "backup.gz.base64")
+    saved_key = private_file(kms.directory / "master.key", (key_folder(kms) / "master.key").read_text())
+    run(kms.program, "test-backup", "--data", kms.data, "--master-key-file", saved_key, backup_folder(kms))
+    return backups
+
+
+def record_rotation(binaries: Binaries, directory: Path, folder: Path):
+    """A small KMS with one backup from before the rotation of its master key, and one from after it."""
+    folder.mkdir()
+    with running_kms(binaries, directory) as kms:
+        kms.run_kmsctl("group", "create", kms.group)
+        kms.api_key_file.write_text(create_app(kms, kms.app))
+        facts = {"api_key": kms.api_key, "uses": [create_key(kms, "before")]}
+        facts["backups"] = record_backup(kms, folder / "earlier-backup.gz.base64")
+        facts["old_master_key"] = (key_folder(kms) / "master.key").read_text()
+        kms.stop()
+        run(kms.program, "rotate-master-key", "--data", kms.data)
+        # A backup's name has the time in seconds.
+        time.sleep(1)
+        kms.start()
+        facts["uses"].append(create_key(kms, "after"))
+        facts |= describe(kms)
+        facts["backups"] |= record_tested_backup(kms, folder)
+    record_folders(kms, facts, folder)
 
 
 def record_archives(kmsd: Path, data: Path, folder: Path):
@@ -86,27 +147,25 @@ def record(clone: Path, build: Path, nginx_module: Path, folder: Path):
     with tempfile.TemporaryDirectory() as place:
         with running_kms(binaries, Path(place, "kms")) as kms:
             kms.populate(Authority(Path(place, "ca")))
-            facts = {"api_key": kms.api_key, "password": kms.password_file.read_text(), "uses": fill(kms)}
+            facts = {"api_key": kms.api_key, "uses": fill(kms)}
+            facts |= revoke_after_backup(kms, folder)
             web_server = record_host(kms, nginx_module, Path(place))
             fleet, failure = record_fleet(kms, nginx_module, Path(place))
             theft = record_theft(kms, nginx_module, Path(place))
-            facts["lists"] = {path: kms.ask("GET", path) for path in LISTS}
-            facts["log"] = kms.ask("GET", "/sys/v1/logs")["hits"]
-            record_backup(kms, folder)
-        # The reserve is 8 MiB of zeros, which kmsd writes again.
-        files = [file for file in kms.data.iterdir() if ".sqlite" not in file.name and file.name != "reserve"]
-        facts["files"] = {file.name: file.read_text() for file in files if file.suffix != ".mac"}
-        facts["binary_files"] = {file.name: file.read_bytes().hex() for file in files if file.suffix == ".mac"}
-        with closing(sqlite3.connect(kms.data / "kmsd.sqlite")) as database:
-            (folder / "kmsd.sql").write_text("\n".join(database.iterdump()) + "\n")
+            service = record_service(kms, nginx_module, Path(place))
+            facts |= describe(kms)
+            facts["deleted"] = kms.json("key", "list", "--deleted")
+            facts["backups"] |= record_tested_backup(kms, folder)
+        record_folders(kms, facts, folder)
         record_archives(binaries.kmsd, kms.data, folder)
+        record_rotation(binaries, Path(place, "rotated"), folder / "rotated")
         reports = record_reports(binaries, nginx_module, Path(place))
     (folder / "cluster-reports.json").write_text(json.dumps(reports, indent=1) + "\n")
     (folder / "web-server.json").write_text(json.dumps(web_server, indent=1) + "\n")
     (folder / "failure.json").write_text(json.dumps(failure, indent=1) + "\n")
     (folder / "fleet.json").write_text(json.dumps(fleet, indent=1) + "\n")
     (folder / "theft.json").write_text(json.dumps(theft, indent=1) + "\n")
-    (folder / "facts.json").write_text(json.dumps(facts, indent=1, sort_keys=True) + "\n")
+    (folder / "service.json").write_text(json.dumps(service, indent=1) + "\n")
 
 
 if __name__ == "__main__":

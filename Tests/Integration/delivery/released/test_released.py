@@ -4,35 +4,18 @@ record.py has made a folder for each release. Its keys and passwords protect not
 """
 
 import base64
-import gzip
 import json
 import os
-import shutil
 import sqlite3
 from contextlib import closing
 from pathlib import Path
 
 import pytest
+from recorded_kmsd import assert_is_whole, restored_kmsd, unpacked
 
 from interface import interface
 from processes import clean_environment, output_of, run
 from releases import INTERFACE, NEWEST, OLDEST, RELEASES, SAMPLES, each_release
-
-# Use changes them.
-MOVING = {"lastused_at", "last_logged_in_at"}
-
-
-def assert_kept(old, new, place: str):
-    """Answers may have more fields than they had."""
-    if isinstance(old, dict):
-        for name in old.keys() - MOVING:
-            assert name in new, f"{place}.{name}"
-            assert_kept(old[name], new[name], f"{place}.{name}")
-    elif isinstance(old, list):
-        for index, pair in enumerate(zip(old, new, strict=True)):
-            assert_kept(*pair, f"{place}[{index}]")
-    else:
-        assert new == old, place
 
 
 def test_commands_options_routes_and_settings(root, binaries):
@@ -43,19 +26,10 @@ def test_each_sample_is_tested():
     assert sorted(RELEASES) == sorted(path.parent.name for path in SAMPLES.glob("format-*/facts.json"))
 
 
-def assert_is_whole(kms, facts):
-    for path, answer in facts["lists"].items():
-        assert_kept(answer, kms.ask("GET", path), path)
-    assert kms.ask("GET", "/sys/v1/logs")["hits"][-len(facts["log"]) :] == facts["log"]
-    for path, body, answer in facts["uses"]:
-        assert_kept(answer, kms.ask("POST", path, body, f"Basic {facts['api_key']}"), path)
-
-
 @each_release("backup.gz.base64", quick=[OLDEST, NEWEST])
-def test_a_released_backup_is_restored(old, release, facts, tmp_path):
+def test_a_released_backup_is_restored(old, release, facts, master_key, tmp_path):
     backup = tmp_path / "backup"
-    backup.write_bytes(gzip.decompress(base64.b64decode((release / "backup.gz.base64").read_bytes())))
-    master_key = shutil.copy(old.data / "master.key", tmp_path)
+    backup.write_bytes(unpacked(release / "backup.gz.base64"))
     restore = (old.program, "restore", "--replace", "--data", old.data, "--master-key-file", master_key, backup)
     if "backup.mac" in facts.get("binary_files", {}):
         run(old.program, "test-backup", "--data", old.data, "--master-key-file", master_key, backup)
@@ -70,7 +44,7 @@ def test_a_released_backup_is_restored(old, release, facts, tmp_path):
         old.stop()
 
 
-@pytest.mark.parametrize("release", ["format-6-b82171b2"], indirect=True)
+@pytest.mark.parametrize("release", ["format-6-b82171b2", "format-7-8ca51352"], indirect=True)
 def test_the_proof_of_a_backup_holds(upgraded):
     assert "untested_master_key" not in upgraded.ask("GET", "/sys/v1/backup")
     (upgraded.data / "backup.tested").unlink()
@@ -86,13 +60,14 @@ def test_data(binaries, upgraded, facts):
 
 
 @each_release(quick=[OLDEST, NEWEST])
-def test_verify_and_backup_change_nothing(binaries, old, facts, tmp_path):
+def test_verify_and_backup_change_nothing(binaries, old, facts, master_key, tmp_path):
     def state():
         return {file.name: (file.stat().st_mtime_ns, file.read_bytes()) for file in old.data.iterdir()}
 
     before = state()
     summary = output_of(run(binaries.kmsd, "verify", "--data", old.data)).strip()
-    assert summary.startswith(f"verified {len(facts['lists']['/crypto/v1/keys'])} objects")
+    objects = facts["lists"]["/crypto/v1/keys"] + facts.get("deleted", [])
+    assert summary.startswith(f"verified {len(objects)} objects")
     assert summary.endswith("all is well")
     assert state() == before
     run(binaries.kmsd, "backup", "--data", old.data, tmp_path / "backup")
@@ -100,7 +75,7 @@ def test_verify_and_backup_change_nothing(binaries, old, facts, tmp_path):
     if "backup.status" in before:
         before["backup.status"] = state()["backup.status"]
     assert state() == before
-    key = ("--master-key-file", old.data / "master.key", "--unauthenticated")
+    key = ("--master-key-file", master_key, "--unauthenticated")
     assert summary in output_of(run(binaries.kmsd, "restore", "--data", tmp_path / "new", *key, tmp_path / "backup"))
 
 
@@ -136,7 +111,7 @@ def test_commands_need_no_earlier_start(binaries, old, release, tmp_path):
         "reset-totp": member,
     }
     for command in sorted(commands):
-        data = shutil.copytree(old.data, tmp_path / command)
+        data = restored_kmsd(binaries, release, tmp_path / command).data
         result = run(binaries.kmsd, command, "--data", data, *options.get(command, []), env=environment, check=False)
         # The recorded keys have no passphrase. That is noticed after the directory was opened.
         assert result.returncode == 0 or "has no passphrase" in output_of(result), output_of(result)

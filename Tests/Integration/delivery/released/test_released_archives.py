@@ -54,11 +54,11 @@ def assert_management_records_are_kept(kms, facts):
 
 
 @each_release(quick=[FORMAT_4, NEWEST])
-def test_management_records_outlast_the_archives(archived, facts, tmp_path):
+def test_management_records_outlast_the_archives(archived, facts, master_key, tmp_path):
     assert archived.verify().endswith("all is well")
     run(archived.program, "backup", "--data", archived.data, tmp_path / "backup")
     before = archived.data.rename(tmp_path / "before")
-    key = ("--master-key-file", before / "master.key", "--unauthenticated")
+    key = ("--master-key-file", master_key, "--unauthenticated")
     assert "all is well" in output_of(
         run(archived.program, "restore", "--data", archived.data, *key, tmp_path / "backup")
     )

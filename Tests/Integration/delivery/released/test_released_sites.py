@@ -7,6 +7,7 @@ import shlex
 import pytest
 from cryptography import x509
 from recorded_host import BOUGHT, RENEWED, renewal_record, restored_host
+from recorded_kmsd import assert_kept
 
 from processes import output_of, run
 from releases import NEWEST, OLDEST, each_release, releases_with
@@ -44,6 +45,15 @@ def test_sync_upgrades_the_sites_once(web, pebble):
     assert [web.served(name) for name in (RENEWED, BOUGHT)] == served
     assert web.uses_kms(RENEWED) and web.uses_kms(BOUGHT)
     assert 'kms_renewal_success{key="app-aserracorp-com"} 1' in (web.folder / "sites.prom").read_text()
+
+
+@pytest.mark.parametrize("release", ["format-7-8ca51352"], indirect=True)
+def test_format_2_keeps_all_its_fields(web):
+    file = web.root / "kms/sites.json"
+    recorded = json.loads(file.read_text())
+    assert recorded["format"] == 2
+    assert web("sync") == "" and web.reloads() == 0
+    assert_kept(recorded, json.loads(file.read_text()), file.name)
 
 
 @each_release(SAMPLE, quick=[NEWEST])

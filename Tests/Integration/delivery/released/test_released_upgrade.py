@@ -1,19 +1,18 @@
-"""The first start on the last release's data: its backup, the rows' MACs, and the move of the master key."""
+"""The first start on the data of 0.5.0: its backup, the rows' MACs, and the move of the master key."""
 
 import base64
-import gzip
 import shutil
 import signal
 import sqlite3
 from contextlib import closing
 
 import pytest
+from recorded_kmsd import backup_folder, key_folder, unpacked
 
 from kmsd_checks.small_disk import FaultyDisk
 from processes import clean_environment, output_of, run
-from releases import NEWEST, RELEASES
 
-pytestmark = pytest.mark.parametrize("release", [RELEASES[NEWEST]], indirect=True)
+pytestmark = pytest.mark.parametrize("release", ["format-6-b82171b2"], indirect=True)
 
 
 def uses(kms, facts):
@@ -38,9 +37,9 @@ def test_the_next_start_finishes_a_killed_one(old, facts, tmp_path, stride):
         finally:
             old.stop()
         assert old.verify().endswith("all is well")
-        assert (old.data / "master.key").readlink() == tmp_path / "data-key/master.key"
-        assert (old.data / "master.key").read_text() == facts["files"]["master.key"]
-        assert any((tmp_path / "data-backup").glob("kmsd-*Z"))
+        assert not any(file.is_file() and not file.is_symlink() for file in old.data.glob("master.key"))
+        assert (key_folder(old) / "master.key").read_text() == facts["master_key"]
+        assert any(backup_folder(old).glob("kmsd-*Z"))
         if result.returncode != -signal.SIGKILL:
             break
     assert result.returncode == 69 and number > 3 * stride, output_of(result)
@@ -48,7 +47,7 @@ def test_the_next_start_finishes_a_killed_one(old, facts, tmp_path, stride):
 
 def test_a_restore_repeats_what_that_release_has_revoked(old, release, facts, tmp_path):
     backup = tmp_path / "backup"
-    backup.write_bytes(gzip.decompress(base64.b64decode((release / "backup.gz.base64").read_bytes())))
+    backup.write_bytes(unpacked(release / "backup.gz.base64"))
     app = base64.b64decode(facts["api_key"]).decode().partition(":")[0]
     with closing(sqlite3.connect(old.data / "kmsd.sqlite")) as database, database:
         database.execute("PRAGMA foreign_keys = ON")

@@ -22,15 +22,18 @@ def renewal_result(web: Host) -> Path:
     return file
 
 
-def with_todays_paths(result: str, web: Host) -> str:
-    """A result applies only to the settings that it names by a digest, and those include this test's paths."""
+def with_todays_paths(result: str, web: Host, lego_user: str = "") -> str:
+    """A result applies only to the settings that it names by a digest, and those include this test's paths.
+
+    They also include lego's user, if the renewer runs as root.
+    """
     (file,) = web.folder.glob("renewer/*/renewer.json")
     saved = json.loads(file.read_text())
     proof = json.loads(result)["proof"]
     options = ["--server", saved["acmeServer"], "--email", saved["email"], "--accept-tos"]
     challenge = ["--http", "--http.webroot", str(file.with_name("webroot"))]
     variables = [f"{name}={value}" for name, value in sorted(saved["variables"].items())]
-    account = [saved["account"], "", "", str(saved["httpPort"])]
+    account = [saved["account"], "", lego_user, str(saved["httpPort"])]
     words = [*options, *challenge, *variables, *account, *proof["names"], saved["importedKeys"]["general"]]
     return result.replace(proof["settings"], hashlib.sha256("\0".join(words).encode()).hexdigest())
 
@@ -62,7 +65,7 @@ def record_failure(web: Host, site: str, folder: Path) -> dict:
     output = output_of(run(web.binaries.kmsctl, *test, env=renewer_environment(web), check=False))
     result = renewal_result(web).read_text()
     assert "failure" in json.loads(result)["proof"], output
-    assert with_todays_paths(result, web) == result
+    assert with_todays_paths(result, web, "kms-renewer false") == result
     checks = [check()]
     web.nginx.start()
     checks.append(check())

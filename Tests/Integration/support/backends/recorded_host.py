@@ -60,10 +60,10 @@ def sample_of(web: Host, pebble: Pebble, originals: dict) -> dict:
 
 
 @contextmanager
-def restored_host(sample: dict, kms, nginx_module: Path, pebble: Pebble, folder: Path):
+def restored_host(sample: dict, kms, nginx_module: Path, pebble: Pebble, folder: Path, more_places: dict | None = None):
     """The recorded server, with NGINX running. It also trusts the new Pebble."""
     with make_host(kms, nginx_module, folder) as web:
-        web.originals = restore_host(sample, web, pebble)
+        web.originals = restore_host(sample, web, _places(web, pebble) | (more_places or {}))
         trusted = written(folder / "ca.pem", (folder / "ca.pem").read_bytes() + pebble.root.read_bytes())
         web.env["SSL_CERT_FILE"] = str(trusted)
         web.clients = both_versions(trusted)
@@ -72,9 +72,9 @@ def restored_host(sample: dict, kms, nginx_module: Path, pebble: Pebble, folder:
         yield web
 
 
-def restore_host(sample: dict, web: Host, pebble: Pebble) -> dict[Path, str]:
+def restore_host(sample: dict, web: Host, todays_places: dict[str, str]) -> dict[Path, str]:
     """Writes the sample with this test's paths and ports. Returns the files as they were before the adoption."""
-    moves = {sample["places"][name]: new for name, new in _places(web, pebble).items()}
+    moves = {sample["places"][name]: new for name, new in todays_places.items()}
     # Some JSON files escape their slashes.
     moves |= {old.replace("/", r"\/"): new.replace("/", r"\/") for old, new in moves.items()}
     # A port's digits can also occur in base64.
@@ -85,6 +85,9 @@ def restore_host(sample: dict, web: Host, pebble: Pebble) -> dict[Path, str]:
 
     for name, file in sample["files"].items():
         path = web.folder / moved(name)
+        if "link" in file:
+            path.symlink_to(moved(file["link"]))
+            continue
         if file["text"] is None:
             path.mkdir(exist_ok=True)
         else:
@@ -112,13 +115,16 @@ def _places(web: Host, pebble: Pebble) -> dict[str, str]:
     }
 
 
+def _file(path: Path) -> dict:
+    """A directory and a link have no text."""
+    if path.is_symlink():
+        return {"link": str(path.readlink()), "text": None}
+    return {"mode": f"{path.stat().st_mode & 0o777:o}", "text": path.read_text() if path.is_file() else None}
+
+
 def _files(web: Host) -> dict[str, dict]:
-    """A directory has no text."""
     return {
-        str(path.relative_to(web.folder)): {
-            "mode": f"{path.stat().st_mode & 0o777:o}",
-            "text": path.read_text() if path.is_file() else None,
-        }
+        str(path.relative_to(web.folder)): _file(path)
         for path in sorted(web.folder.rglob("*"))
         if not NOT_RECORDED.fullmatch(path.name)
     }

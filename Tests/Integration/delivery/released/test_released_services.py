@@ -1,0 +1,44 @@
+"""A program that a released kmsctl moved to the KMS goes on following its site."""
+
+import json
+
+import pytest
+from recorded_fleet import as_renewer, recorded_ca
+from recorded_service import SITE, restored_service, running_haproxy, service_command, service_states
+
+from releases import NEWEST, each_release
+
+SAMPLE = "service.json"
+
+
+@pytest.fixture
+def sample(release):
+    return json.loads((release / SAMPLE).read_text())
+
+
+@pytest.fixture
+def server(sample, upgraded, nginx_module, tmp_path):
+    with (
+        recorded_ca(tmp_path / "pebble") as pebble,
+        restored_service(sample, upgraded, nginx_module, pebble, tmp_path / "web") as server,
+    ):
+        yield server
+
+
+@each_release(SAMPLE, quick=[NEWEST])
+def test_a_service_is_kept_renewed_and_removed(server, sample):
+    web, port = server
+    with running_haproxy(web, port):
+        before = web.snapshot()
+        assert web("sync") == "" and web.snapshot() == before
+        assert service_states(web) == ["ok"] and web.uses_kms(SITE, port)
+        old = web.served(SITE, port)
+        assert f"{old.serial_number:X}" == sample["served"]
+
+        as_renewer(web, "renewer", "run", "--site", SITE, "--force")
+        assert "certificate deployed" in web("sync")
+        assert old != web.served(SITE, port) == web.served(SITE)
+        assert service_states(web) == ["ok"] and web.uses_kms(SITE, port)
+
+    service_command(web, "remove", "haproxy")
+    assert not (web.settings.parent / "services").exists()
