@@ -3,6 +3,7 @@ import CommandSupport
 import KMSAdmin
 import KMSChains
 import KMSNginx
+import KMSSupport
 
 /// A certificate of this machine, with its key and with whatever keeps it current.
 package struct Site {

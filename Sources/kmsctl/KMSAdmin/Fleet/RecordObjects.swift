@@ -2,6 +2,7 @@
 import CommandSupport
 import FortanixAPI
 import KMSFleet
+import KMSSupport
 
 extension [Sobject] {
     /// The renewer's record among the objects of one group. A disabled one is returned only if none is enabled.

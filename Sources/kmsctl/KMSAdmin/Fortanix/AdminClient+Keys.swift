@@ -5,6 +5,7 @@ import FoundationEssentials
 import KMSBackend
 import KMSClient
 import KMSModel
+import KMSSupport
 import KMSTransport
 
 extension AdminClient: KeyManager {

@@ -2,6 +2,7 @@
 import CommandSupport
 import FortanixAPI
 import FoundationEssentials
+import KMSSupport
 
 /// The remedy for a request that needs approval.
 package enum ApprovalHint {

@@ -4,6 +4,7 @@ import FortanixAPI
 import KMSChains
 import KMSClient
 import KMSModel
+import KMSSupport
 import OpenSSLCrypto
 
 extension KeyManager {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import KMSModel
+import KMSSupport
 
 /// The command that writes a key's reference, and the NGINX directive that uses it.
 struct ReferenceHint {

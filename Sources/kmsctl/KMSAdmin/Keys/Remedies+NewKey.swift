@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import KMSClient
+import KMSSupport
 
 extension Remedies {
     /// A clause that says how to get a successor for a key.

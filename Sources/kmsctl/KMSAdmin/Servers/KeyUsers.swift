@@ -4,6 +4,7 @@ import FortanixAPI
 import KMSChains
 import KMSFleet
 import KMSModel
+import KMSSupport
 
 extension KeyManager {
     /// Names the servers that use this key, or might; nil if there are none.

@@ -4,6 +4,7 @@ import FortanixAPI
 import KMSChains
 import KMSFleet
 import KMSModel
+import KMSSupport
 import KMSTransport
 
 /// What a web server shares by being in a group: keys, other servers and a renewer.

@@ -4,6 +4,7 @@ import KMSAdmin
 import KMSChains
 import KMSFleet
 import KMSNginx
+import KMSSupport
 
 /// The words of an adoption's plan and result. They are a function of the facts, without any I/O.
 struct AdoptionReport {

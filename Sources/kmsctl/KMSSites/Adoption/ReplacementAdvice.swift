@@ -5,6 +5,7 @@ import KMSAdmin
 import KMSChains
 import KMSModel
 import KMSNginx
+import KMSSupport
 
 /// How to replace the keys that an adoption has taken from a disk, with the KMS in use.
 enum ReplacementAdvice {

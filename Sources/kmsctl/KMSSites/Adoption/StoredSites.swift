@@ -7,6 +7,7 @@ import KMSClient
 import KMSFleet
 import KMSModel
 import KMSNginx
+import KMSSupport
 import OpenSSLCrypto
 
 /// The sites that the KMS holds, as an adoption finds and adds them.

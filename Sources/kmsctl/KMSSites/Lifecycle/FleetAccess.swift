@@ -5,6 +5,7 @@ import FortanixAPI
 import KMSAdmin
 import KMSChains
 import KMSFleet
+import KMSSupport
 
 /// The stored sites that a command works on. Without a login, root on a renewer's machine acts as that renewer.
 package final class FleetAccess {

@@ -5,6 +5,7 @@ import KMSAdmin
 import KMSChains
 import KMSFleet
 import KMSModel
+import KMSSupport
 import OpenSSLCrypto
 
 /// `kmsctl site add`: a key, a placeholder, and then the certificate. A repeat finds each step.

@@ -6,6 +6,7 @@ import KMSBackend
 import KMSChains
 import KMSFleet
 import KMSModel
+import KMSSupport
 
 /// `kmsctl site rotate`. It records the intent, and waits for the steps. If it is interrupted, the renewer takes them.
 package final class SiteRotation {

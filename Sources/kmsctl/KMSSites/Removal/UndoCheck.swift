@@ -4,6 +4,7 @@ import KMSAdmin
 import KMSChains
 import KMSModel
 import KMSNginx
+import KMSSupport
 
 /// Whether sites can return to their original files.
 struct UndoCheck {

@@ -4,6 +4,7 @@ import KMSAdmin
 import KMSChains
 import KMSFleet
 import KMSModel
+import KMSSupport
 import OpenSSLCrypto
 
 /// Everything with which this machine renews one site. A timer and a command get the same job.

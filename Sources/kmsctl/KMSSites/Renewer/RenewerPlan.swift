@@ -4,6 +4,7 @@ import FortanixAPI
 import KMSAdmin
 import KMSChains
 import KMSFleet
+import KMSSupport
 import OpenSSLCrypto
 
 /// What each site of a renewer needs. One listing and the local state show that, so an idle site costs no request.

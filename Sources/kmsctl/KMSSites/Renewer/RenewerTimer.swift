@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import KMSSupport
 
 /// The systemd timer that runs `kmsctl renewer run` for all groups in the default state directory.
 package enum RenewerTimer {

@@ -5,6 +5,7 @@ import KMSAdmin
 import KMSChains
 import KMSFleet
 import KMSModel
+import KMSSupport
 import OpenSSLCrypto
 
 /// The renewer certifies only keys that the KMS generated, because a server file can import a key for any name.

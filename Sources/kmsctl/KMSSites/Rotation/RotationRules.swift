@@ -6,6 +6,7 @@ import KMSBackend
 import KMSChains
 import KMSFleet
 import KMSModel
+import KMSSupport
 
 /// Turns an unfinished replacement of a site's key into findings. Each rule is pure.
 package struct RotationRules {

@@ -3,6 +3,7 @@ import CommandSupport
 import KMSChains
 import KMSFleet
 import KMSNginx
+import KMSSupport
 import OpenSSLCrypto
 
 extension Observer {

@@ -2,6 +2,7 @@
 import CommandSupport
 import KMSChains
 import KMSNginx
+import KMSSupport
 import OpenSSLCrypto
 
 /// What the operator does so that a program uses its service's files.

@@ -5,6 +5,7 @@ import KMSAdmin
 import KMSChains
 import KMSModel
 import KMSNginx
+import KMSSupport
 import OpenSSLCrypto
 
 /// `kmsctl site rotate NAME --key NEW`: moves an adopted site to a key with another name.

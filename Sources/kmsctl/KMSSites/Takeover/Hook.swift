@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import KMSSupport
 
 /// Something that another ACME client runs with a renewal. It may copy the certificate, or open a firewall.
 package struct Hook {

@@ -3,6 +3,7 @@ import CommandSupport
 import KMSAdmin
 import KMSChains
 import KMSFleet
+import KMSSupport
 import OpenSSLCrypto
 
 /// The plan in a group with a renewer.

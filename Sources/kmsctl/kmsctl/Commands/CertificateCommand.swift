@@ -5,6 +5,7 @@ import KMSAdmin
 import KMSChains
 import KMSModel
 import KMSSites
+import KMSSupport
 import OpenSSLCrypto
 
 struct CertificateCommand: ParsableCommand {

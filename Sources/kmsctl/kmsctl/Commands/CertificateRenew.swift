@@ -5,6 +5,7 @@ import KMSAdmin
 import KMSChains
 import KMSClient
 import KMSSites
+import KMSSupport
 
 struct CertificateRenew: ParsableCommand {
     static var configuration: CommandConfiguration {

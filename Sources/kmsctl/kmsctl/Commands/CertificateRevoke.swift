@@ -4,6 +4,7 @@ import CommandSupport
 import KMSAdmin
 import KMSChains
 import KMSSites
+import KMSSupport
 import OpenSSLCrypto
 
 struct CertificateRevoke: ParsableCommand {

@@ -4,6 +4,7 @@ import FortanixAPI
 import KMSAdmin
 import KMSChains
 import KMSModel
+import KMSSupport
 import OpenSSLCrypto
 
 struct KeyImport: ParsableCommand {

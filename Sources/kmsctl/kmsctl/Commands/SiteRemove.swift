@@ -7,6 +7,7 @@ import KMSBackend
 import KMSChains
 import KMSFleet
 import KMSSites
+import KMSSupport
 
 struct SiteRemove: ParsableCommand {
     static var configuration: CommandConfiguration {

@@ -6,6 +6,7 @@ import KMSChains
 import KMSFleet
 import KMSNginx
 import KMSSites
+import KMSSupport
 import OpenSSLCrypto
 
 struct SiteRenew: ParsableCommand {

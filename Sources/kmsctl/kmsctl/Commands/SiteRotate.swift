@@ -7,6 +7,7 @@ import KMSClient
 import KMSFleet
 import KMSModel
 import KMSSites
+import KMSSupport
 import OpenSSLCrypto
 
 struct SiteRotate: ParsableCommand {

@@ -3,6 +3,7 @@ import CommandSupport
 import FortanixAPI
 import KMSAdmin
 import KMSModel
+import KMSSupport
 
 /// Prints what a change did to a key, and which related keys it left out.
 struct KeyChangeReport {

@@ -2,6 +2,7 @@
 import CommandSupport
 import KMSAdmin
 import KMSFleet
+import KMSSupport
 
 /// What `server add` says about the server's group, and the next steps that fit that group.
 struct ServerAdvice {

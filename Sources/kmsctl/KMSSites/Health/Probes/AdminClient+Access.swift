@@ -3,6 +3,7 @@ import CommandSupport
 import FortanixAPI
 import KMSAdmin
 import KMSFleet
+import KMSSupport
 
 extension AdminClient {
     /// The sites' keys that are exportable, and the apps that can delete one.

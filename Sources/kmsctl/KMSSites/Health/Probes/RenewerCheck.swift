@@ -5,6 +5,7 @@ import KMSBackend
 import KMSChains
 import KMSClient
 import KMSFleet
+import KMSSupport
 
 /// Tests without an order whether a renewer's next renewals can work, in its timer's environment.
 package struct RenewerCheck {

@@ -3,6 +3,7 @@ import CommandSupport
 import Glibc
 import KMSAdmin
 import KMSNginx
+import KMSSupport
 import OpenSSLCrypto
 
 /// Whether NGINX would start again. The running one does not show that, because it has loaded its files already.
