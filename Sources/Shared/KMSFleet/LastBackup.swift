@@ -3,13 +3,27 @@ import KMSModel
 
 /// What a KMS knows of its backups, and kmsd of its next start.
 package struct LastBackup: Codable, Sendable {
-    /// When the last successful one began. It has the keys that were created before that second.
+    /// When the last one began that would survive the KMS's machine, and that kmsd has tested.
     package let startedAt: Timestamp?
-    /// True if the latest attempt has failed, and else nil.
-    let failed: Bool?
+    /// The IDs of the caller's keys that it lacks. A full list may leave some out. Without a list, the clock decides.
+    package var newerKeys: [String]?
+    /// The first revocation that it lacks.
+    package var revokedAt: Timestamp?
+    package var testedAt: Timestamp?
+    /// True if the latest attempt has failed, and else nil. The other flags are like that, too.
+    package var failed: Bool?
+    /// kmsd's backup folder hangs.
+    package var isUnresponsive: Bool?
+    /// The check of kmsd's latest backup has found damage.
+    package var isDamaged: Bool?
+    package var hasCopyFailed: Bool?
+    /// Some of the backups that kmsd keeps because its data does not continue them.
+    package var unrelatedFiles: [String]?
+    /// Some of kmsd's files that an earlier master key opens.
+    package var oldKeyFiles: [String]?
 
-    /// The files of its data directory that kmsd has started with, and that are gone or overwritten.
-    let lostFiles: [String]?
+    /// The files that kmsd has started with, and that are gone or overwritten.
+    package var lostFiles: [String]?
     /// True if kmsd's next start would refuse its settings or TLS files, and else nil.
     package var hasInvalidSettings: Bool?
     /// The names in kmsd's TLS certificate that its next start would drop.
@@ -24,24 +38,27 @@ package struct LastBackup: Codable, Sendable {
     /// True if no backup was tested with a copy of the master key that kmsd has now, and else nil.
     package var hasUntestedMasterKey: Bool?
     package var untestedSince: Timestamp?
+    /// True if that copy is not known to survive kmsd's disk, and else nil.
+    package var hasMasterKeyOnDataDisk: Bool?
     /// True if no backup is known that would survive the disk with kmsd's data, and else nil.
     package var isOnDataDisk: Bool?
     /// Whether the KMS is a cluster.
     package var isSnapshot: Bool = false
 
-    /// How to take the next backup.
+    package static var maxNewerKeys: Int { 1_000 }
+
+    /// How to get a backup with the latest keys.
     package var instruction: String {
         if isSnapshot { return "`systemctl start kms-snapshot` on the machine that takes the snapshots" }
-        return "`kmsd backup` on kmsd's machine"
+        return "`kmsd backup --copy-to FOLDER` on kmsd's machine"
     }
 
-    package static var untestedMasterKey: String {
-        "no backup has been tested with your copy of the current master key"
-    }
-
-    /// How to prove that a backup can be restored.
-    package var testInstruction: String {
-        "Copy the master key off kmsd's machine. Run \(instruction), and then `kmsd test-backup --master-key-file COPY`."
+    /// Whether a key may be missing from that backup.
+    package func lacks(_ key: KMSRules.Key) -> Bool {
+        guard let startedAt else { return true }
+        // Both times are whole seconds, so a key of the same second may be missing.
+        guard let newerKeys else { return key.createdAt >= startedAt.seconds }
+        return newerKeys.count >= Self.maxNewerKeys || newerKeys.contains(key.id)
     }
 
     private enum CodingKeys: String, CodingKey {
@@ -55,6 +72,15 @@ package struct LastBackup: Codable, Sendable {
         case hasUntestedMasterKey = "untested_master_key"
         case untestedSince = "untested_since"
         case isOnDataDisk = "on_data_disk"
+        case hasMasterKeyOnDataDisk = "master_key_on_data_disk"
+        case newerKeys = "newer_keys"
+        case revokedAt = "newer_revocation_at"
+        case testedAt = "tested_at"
+        case isUnresponsive = "unresponsive"
+        case isDamaged = "damaged"
+        case hasCopyFailed = "copy_failed"
+        case unrelatedFiles = "unrelated_files"
+        case oldKeyFiles = "old_key_files"
         case failed
     }
 

@@ -15,6 +15,12 @@ package struct Backup: Sendable {
     /// Old automatic backups beside the file are deleted if space is short.
     package var prunes = false
 
+    package var environment: BackupEnvironment = BackupEnvironment()
+    /// The restore's checks need the key. Without it, the backup gets no verdict, and supersedes no checked one.
+    package var masterKey: MasterKey?
+    /// Called with true at each step that keeps the live database from emptying its log, and then with false.
+    package var onSnapshot: @Sendable (Bool) -> Void = { _ in }
+
     package init(of directory: DataDirectory, to file: String? = nil) {
         self.directory = directory
         target = file
@@ -24,63 +30,65 @@ package struct Backup: Sendable {
     private var file: String { target ?? directory.backups.path }
 
     package struct Result: Sendable {
-        /// The backup has every object that was created before this second.
-        var start: Timestamp
         /// Without symbolic links.
         package var file: String = ""
         /// In bytes.
-        package var size: Int
-        package var objects: Int
-        package var auditRecords: Int
+        package var size: Int = 0
+        package var objects: Int = 0
+        package var auditRecords: Int = 0
+        package var verdict: BackupVerdict?
         /// The folder with archives of the audit log, if there are any: they are not in the backup.
         package var archives: String?
-        /// The new name of the file's earlier content, if that may have keys which this KMS lacks.
+        /// The new name of the file's earlier content, which this backup does not supersede.
         package var keptAside: String?
+        /// The backups and replaced data that an earlier master key still opens.
+        package var oldKeyFiles: [String] = []
     }
 
-    /// What a backup says about itself.
-    struct Manifest: Codable, Sendable {
-        /// Of this format.
-        var version = 1
-        var kmsd: String
-        /// When it began. RFC 3339, UTC.
-        var time: String
-    }
-
-    /// The file appears under its name when it is whole, has been checked and is on the disk.
+    /// The file appears under its name when it is whole, has been checked and is on the disk. A damaged one is written too,
+    /// because it has the other keys.
     ///
-    /// - Parameter onPrune: called with each deleted backup.
-    package func run(onPrune: (String) -> Void = { _ in }) throws -> Result {
+    /// - Parameters:
+    ///   - onPrune: called with each deleted backup.
+    ///   - tell: called with each finding.
+    package func run(onPrune: (String) -> Void = { _ in }, tell: @escaping (String) -> Void = { _ in }) throws -> Result
+    {
+        try directory.checkModes()
         // A repeated command is no failed backup.
         let isRepeat = target != nil && !overwrites && access(file, F_OK) == 0
-        var done: Result?
-        defer { if !isRepeat { BackupStatus.record(done.map { ($0.start, $0.file) }, in: directory) } }
-        try directory.checkModes()
-        let result = try target == nil ? createInFolder(onPrune) : create(file, onPrune)
-        done = result
-        return result
+        do {
+            guard target != nil else { return try createInFolder(onPrune, tell) }
+            return try create(file, start: startTime(), onPrune, tell).result
+        } catch {
+            if !isRepeat { try? BackupStatus.update(in: directory) { $0.hasFailed = true } }
+            throw error
+        }
     }
 
-    private func createInFolder(_ onPrune: (String) -> Void) throws -> Result {
+    private func createInFolder(_ onPrune: (String) -> Void, _ tell: @escaping (String) -> Void) throws -> Result {
         let folder = directory.backups
         try folder.make()
-        return try OldBackups.locking(folder.path) {
-            var start = try startTime()
-            for _ in 0..<100 where Path.isTaken(folder.file(at: start)) {
-                Gate.pause(milliseconds: 25)
-                start = .now
-            }
-            let result = try create(folder.file(at: start), start: start, onPrune)
-            let lineage = try KMSDatabase.openForReading(result.file).read(BackupLineage.init)
-            try OldBackups(space: BackupSpace(in: folder.path, for: directory), lineage: lineage).deleteSuperseded()
+        return try BackupRetention.locking(folder.path) {
+            let start = try startTime()
+            var name = start
+            while Path.isTaken(folder.file(at: name)) { name = Timestamp(seconds: name.seconds + 1) }
+            var (result, written) = try create(folder.file(at: name), start: start, onPrune, tell)
+            guard let masterKey, written.verdict != nil, written.content.newestObject != nil else { return result }
+            result.oldKeyFiles =
+                try BackupUpkeep(folder: folder.path, directory: directory, masterKey: masterKey).run(after: written)
+                + BackupSchedule.replacedData(of: directory, before: written.content)
             return result
         }
     }
 
-    private func create(_ path: String, start: Timestamp? = nil, _ onPrune: (String) -> Void) throws -> Result {
+    private func create(
+        _ path: String, start: Timestamp, _ onPrune: (String) -> Void, _ tell: @escaping (String) -> Void
+    )
+        throws -> (result: Result, written: BackupFile)
+    {
         let place = try OutputFile.place(path, outsideOf: directory)
         guard overwrites || access(place, F_OK) != 0 else { throw exists }
-        try refuseIrreplaceable(place)
+        try OutputFile.refuseIrreplaceable(place, named: file, directory)
         guard var new = AtomicFile(place) else { throw failure(errno) }
         // A file system that knows no owners is as good a place as any.
         _ = FileOwner(of: Path.parent(of: place))?.take(new.descriptor)
@@ -88,21 +96,39 @@ package struct Backup: Sendable {
         defer { for suffix in ["-journal", "-wal", "-shm"] { unlink(temporary + suffix) } }
         var result: Result
         do {
-            result = try fill(temporary, start: start, onPrune)
-            result.file = place
-            if overwrites { result.keptAside = try keepAside(place, for: temporary) }
+            result = try fill(temporary, start: start, onPrune, tell)
         } catch let error as DatabaseError {
             throw StartError(cannotWrite: "the backup \(file)", error, at: temporary)
         }
+        guard let written = BackupFile(temporary) else {
+            throw StartError(
+                "no backup was created, because the database is too damaged; run kmsd restore --replace", .data)
+        }
+        result.file = place
+        if overwrites { result.keptAside = try keepAside(place, for: written) }
         guard new.commit(overwrites: overwrites) else { throw errno == EEXIST ? exists : failure(errno) }
         try FileCheck.sync(Path.parent(of: place))
-        return result
+        try record(written, at: place)
+        return (result, written)
     }
 
-    /// Renames a backup of another KMS, or of a time that a restore has discarded. Returns its new name.
-    private func keepAside(_ place: String, for new: String) throws -> String? {
-        guard let old = BackupLineage.Origin(of: place),
-            try !KMSDatabase.openForReading(new).read(BackupLineage.init).includes(old)
+    private func record(_ backup: BackupFile, at place: String) throws {
+        guard let verdict = backup.verdict else { return }
+        let isElsewhere = environment.survives(place, directory.databaseFile)
+        try BackupStatus.update(in: directory) { status in
+            status.hasFailed = false
+            status.isDamaged = verdict.grade != .intact
+            guard verdict.isAccepted else { return }
+            status.lastSuccess = backup.time
+            if isElsewhere { status.record(copy: backup, at: environment.now()) }
+        }
+    }
+
+    /// Renames a backup that the new one does not supersede. Returns its new name.
+    private func keepAside(_ place: String, for new: BackupFile) throws -> String? {
+        guard let old = BackupFile(place),
+            !BackupVerdict.is(new.verdict, asGoodAs: old.verdict)
+                || (try? old.isContinued(by: KMSDatabase.openForReading(new.path))) != true
         else { return nil }
         let name = "\(place).kept-\(Timestamp(seconds: old.time))"
         let names = [name] + (2...100).map { "\(name)-\($0)" }
@@ -115,35 +141,11 @@ package struct Backup: Sendable {
         StartError("\(file) exists and was not changed; specify another file, or add --force", .cannotCreate)
     }
 
-    /// `--force` is for older backups. A mistyped name must not destroy a key or the database behind a symbolic link.
-    private func refuseIrreplaceable(_ place: String) throws(StartError) {
-        let start = Self.start(of: place)
-        // Byte 18 is 2 in a database with a write-ahead log, such as another kmsd's. A backup has no such log.
-        let isDatabase =
-            FileIdentity(of: place) == FileIdentity(of: directory.databaseFile)
-            || (start.starts(with: "SQLite format 3".utf8) && start[18] == 2)
-        // A passphrase, a PEM key and an exported key are text. A damaged backup is not.
-        let text = start.prefix { $0 != 0 }
-        let isText =
-            !"SQLite format 3".utf8.starts(with: text) && text.allSatisfy { $0 >= 0x20 || (9...13).contains($0) }
-            && (start.dropFirst(text.count).allSatisfy { $0 == 0 } || start.starts(with: [0xFF, 0xFE]))
-        guard isDatabase || isText || MasterKeyFile.mayBe(at: place) else { return }
-        throw StartError(
-            "\(file) \(isDatabase ? "is the database of a server" : "may hold a key") and was not changed; specify another file",
-            .cannotCreate)
-    }
-
-    /// The first 20 bytes, padded with zeros.
-    private static func start(of path: String) -> [UInt8] {
-        var bytes = [UInt8](repeating: 0, count: 20)
-        let descriptor = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
-        guard descriptor >= 0 else { return bytes }
-        defer { close(descriptor) }
-        _ = read(descriptor, &bytes, 20)
-        return bytes
-    }
-
-    private func fill(_ temporary: String, start: Timestamp?, _ onPrune: (String) -> Void) throws -> Result {
+    private func fill(
+        _ temporary: String, start: Timestamp, _ onPrune: (String) -> Void, _ tell: @escaping (String) -> Void
+    )
+        throws -> Result
+    {
         let source = try KMSDatabase.openWithoutTrace(directory.databaseFile)
         defer { try? source.close() }
         let space = BackupSpace(in: Path.parent(of: temporary), for: directory)
@@ -151,33 +153,48 @@ package struct Backup: Sendable {
         var configuration = Configuration()
         configuration.label = "kmsd backup"
         let copy = try DatabaseQueue(path: temporary, configuration: configuration)
-        let start = try start ?? startTime()
         // Before the database, so that nothing is missing that leaves the one for the other meanwhile.
         let journal = try JournalFiles(in: directory.path).contents.flatMap { $0 }
         try copy.writeWithoutTransaction { db in try snapshot(source, to: db, within: space) }
         try source.close()
-        let manifest = Manifest(kmsd: ProductVersion.text, time: start.rfc3339)
-        let result = try copy.writeWithoutTransaction { db in
+        var result = Result()
+        try copy.writeWithoutTransaction { db in
             // One file, without a write-ahead log beside it.
-            try db.execute(sql: "PRAGMA journal_mode = DELETE; PRAGMA synchronous = FULL")
-            try db.execute(sql: "PRAGMA application_id = \(KMSDatabase.applicationID)")
-            try SettingStore.set(.backup, Array(try JSONEncoder().encode(manifest)), in: db)
+            try db.execute(sql: "PRAGMA journal_mode = DELETE; PRAGMA application_id = \(KMSDatabase.applicationID)")
             try SettingStore.set(.journal, journal, in: db)
             try RetentionFile(in: directory).save(to: db)
-            try checkIntegrity(db)
-            return Result(
-                start: start, size: 0, objects: try Int.fetchOne(db, sql: "SELECT count(*) FROM sobject") ?? 0,
-                auditRecords: try Int.fetchOne(db, sql: "SELECT count(*) FROM audit") ?? 0)
+            result.verdict = try check(db, tell)
+            let manifest = BackupFile.Manifest(kmsd: ProductVersion.text, time: start.rfc3339, verdict: result.verdict)
+            try SettingStore.set(.backup, Array(try JSONEncoder().encode(manifest)), in: db)
+            result.objects = (try? Int.fetchOne(db, sql: "SELECT count(*) FROM sobject")) ?? 0
+            result.auditRecords = (try? Int.fetchOne(db, sql: "SELECT count(*) FROM audit")) ?? 0
         }
         let key = try copy.read { db in try BackupKey(in: directory, of: db) }
         try copy.close()
         if let key { try BackupMAC.append(to: temporary, key: key) }
-        var status = stat()
-        guard stat(temporary, &status) == 0 else { throw StartError(cannot: "access \(temporary)", errno) }
+        result.size = FileStamp(of: temporary)?.size ?? 0
         let folder = ArchiveFolder(of: directory)
-        return Result(
-            start: start, size: Int(status.st_size), objects: result.objects, auditRecords: result.auditRecords,
-            archives: try folder.archives().isEmpty ? nil : folder.path)
+        result.archives = try folder.archives().isEmpty ? nil : folder.path
+        return result
+    }
+
+    /// Runs the restore's checks. Without the key, or on an earlier release's data, only the file's structure is known.
+    private func check(_ db: Database, _ tell: @escaping (String) -> Void) throws -> BackupVerdict? {
+        var problem: String?
+        if let masterKey, try Migrations.all.hasCompletedMigrations(db) {
+            let engine = try CryptoEngine(masterKey: masterKey, in: ProcessContext.get())
+            // An interrupted upgrade has not authenticated the rows yet.
+            guard try [.whole, .foreign].contains(StoreKeys.check(engine, in: db)) else { return nil }
+            try? StoreKeys.open(engine, in: db).rows.addFunctions(to: db)
+            let verdict = BackupVerdict(try Verification.run(db, engine, skipsAccepted: true, tell: tell))
+            guard verdict.isAccepted, let invalid = environment.retentionProblem(directory) else { return verdict }
+            problem = "kmsd would not start with these limits, so correct them: \(invalid)"
+        } else if let line = try String.fetchOne(db, sql: "PRAGMA integrity_check(1)"), line != "ok" {
+            problem = "database: \(line)"
+        }
+        guard let problem else { return nil }
+        tell(problem)
+        return BackupVerdict(damage: problem)
     }
 
     /// Clients compare whole seconds. If the newest object is of this second, the backup begins in the next one.
@@ -188,7 +205,7 @@ package struct Backup: Sendable {
         // The integrity check reports a damaged database.
         let newest: String? = try? source.read { db in try String.fetchOne(db, sql: query) }
         for _ in 0..<50 where Timestamp.now.description == newest { Gate.pause(milliseconds: 25) }
-        return .now
+        return environment.now()
     }
 
     private func prune(_ space: BackupSpace, for source: DatabaseQueue, _ onPrune: (String) -> Void) throws {
@@ -196,25 +213,31 @@ package struct Backup: Sendable {
         // The margin is for what the server writes during the backup.
         let bytes = size.pages * size.page * 9 / 8
         guard space.shortfall(for: bytes) > 0 else { return }
-        // With a damaged database, every old backup may be needed.
-        try source.read(checkIntegrity)
-        try OldBackups(space: space, lineage: source.read(BackupLineage.init)).prune(
-            toFit: bytes, onDelete: onPrune)
+        let retention = try BackupRetention(in: space.folder, of: directory)
+        var keeper = try source.read { db in try BackupKey(in: directory, of: db) }.flatMap(retention.lastIntact)
+        // The backups of an earlier release have no verdict. With a damaged database, each of them may be needed.
+        if keeper == nil, try source.read({ db in try check(db) { _ in } })?.grade == .intact {
+            keeper = retention.own.first
+        }
+        guard let keeper else { return }
+        try retention.prune(before: keeper, toFit: bytes, in: space, onDelete: onPrune)
     }
 
     /// Copies one state of the database. Writers are neither in it nor held up by it.
     private func snapshot(_ source: DatabaseQueue, to copy: Database, within space: BackupSpace) throws {
+        // The file is flushed once, when it is complete.
+        try copy.execute(sql: "PRAGMA synchronous = OFF")
+        onSnapshot(true)
+        defer { onSnapshot(false) }
         try source.read { db in
             // This first read fixes the state for all steps.
             let size = try DatabaseSize(db)
             try space.check(size.pages * size.page)
-            try db.backup(to: copy, pagesPerStep: 1_024) { try space.check($0.remainingPageCount * size.page) }
+            try db.backup(to: copy, pagesPerStep: 1_024) { progress in
+                onSnapshot(true)
+                try space.check(progress.remainingPageCount * size.page)
+            }
         }
-    }
-
-    private func checkIntegrity(_ db: Database) throws {
-        guard let problem = try String.fetchOne(db, sql: "PRAGMA integrity_check(1)"), problem != "ok" else { return }
-        throw StartError("no backup was created, because the database is damaged: \(problem)", .data)
     }
 
     private func failure(_ number: Int32) -> StartError {

@@ -1,60 +1,94 @@
 // SPDX-License-Identifier: Apache-2.0
 internal import GRDB
-internal import Glibc
 package import KMSModel
 package import KMSStore
 internal import KMSSupport
 
-/// Decides when a server backs itself up: daily, and soon after a new key or a revocation.
+/// Decides when a KMS needs a backup: daily, and soon after a new key or a revocation. It only reads the backup folder.
 package struct BackupSchedule: Sendable {
-    /// What makes a new backup necessary.
-    private struct Content: Equatable {
-        let newestObject: String?
-        let lastRevocation: Int64
-        let masterKeyID: [UInt8]?
-
-        init(_ db: Database) throws {
-            newestObject = try String.fetchOne(db, sql: "SELECT kid FROM sobject ORDER BY rowid DESC LIMIT 1")
-            lastRevocation = try Revocations.lastSequence(in: db)
-            masterKeyID = try SettingStore.value(.masterKeyID, in: db)
-        }
+    /// The folder as it was last read.
+    private struct Survey {
+        let stamps: [String: FileStamp]
+        let files: BackupRetention
+        /// The latest backup with a verdict; nil if that one is no longer authentic.
+        let latest: BackupFile?
+        /// Whether a restore would pass over it, because a backup of another history continues it.
+        let isOvertaken: Bool
     }
 
     private let directory: DataDirectory
-    /// The newest backup that was read; nil content if that failed.
-    private var known: (file: String, time: Int64, content: Content?)?
+    private let masterKey: MasterKey
+    private var survey: Survey?
+    /// The damage may have ended with a restore, so the first look asks for a new verdict.
+    private var isFirstLook: Bool = true
 
-    package init(of directory: DataDirectory) { self.directory = directory }
+    package init(of directory: DataDirectory, masterKey: MasterKey) {
+        self.directory = directory
+        self.masterKey = masterKey
+    }
 
     /// How long to wait after an attempt. Backups take a hundredth of the time, unless a new key would wait too long.
     package static func pause(after duration: Duration, hasFailed: Bool = false) -> Duration {
         min(max(duration * 100, .seconds(hasFailed ? 60 : 10)), .seconds(300))
     }
 
-    /// Writes a backup if one is due.
-    ///
-    /// - Returns: its path.
-    package mutating func run(at now: Timestamp = .now, onPrune: (String) -> Void = { _ in }) throws -> String? {
-        try isDue(at: now) ? Backup(of: directory).run(onPrune: onPrune).file : nil
-    }
-
-    private mutating func isDue(at now: Timestamp) throws -> Bool {
-        guard let file = try? OldBackups.newest(in: directory.backups.path) else { return true }
-        if known?.file != file {
-            known = (
-                file, BackupLineage.Origin(of: file)?.time ?? 0,
-                try? KMSDatabase.openForReading(file).read(Content.init)
-            )
-        }
-        guard let known, (now.seconds - 86_400...now.seconds).contains(known.time) else { return true }
-        return try KMSDatabase.openForReading(directory.databaseFile).read(Content.init) != known.content
-    }
-
-    /// Backs up the data of an earlier release, which that release could not open after its upgrade.
-    package func runBeforeUpgrade() throws -> String? {
+    /// Whether an earlier release has written the data, which that release could not open after its upgrade.
+    package static func isUpgrade(_ directory: DataDirectory) -> Bool {
         // The start itself reports a database that cannot be read.
-        let isCurrent = try? KMSDatabase.openForReading(directory.databaseFile).read(
-            Migrations.all.hasCompletedMigrations)
-        return isCurrent == false ? try Backup(of: directory).run().file : nil
+        (try? KMSDatabase.openForReading(directory.databaseFile).read(Migrations.all.hasCompletedMigrations)) == false
+    }
+
+    /// Also tells status which files need the operator.
+    package mutating func isDue(at now: Timestamp = .now) throws -> Bool {
+        let survey = try look()
+        let database = try KMSDatabase.openWithoutTrace(directory.databaseFile)
+        defer { try? database.close() }
+        let live = try database.read(BackupContent.init)
+        publish(survey.files, live)
+        defer { isFirstLook = false }
+        guard let latest = survey.latest, (now.seconds - 86_400...now.seconds).contains(latest.time),
+            BackupStatus.current(in: directory).lastSuccess > 0 || latest.verdict?.isAccepted == false,
+            latest.verdict?.grade == .intact || !isFirstLook
+        else { return true }
+        let known = latest.content
+        return live.newestObject ?? 0 > known.position || live.lastRevocation != known.lastRevocation
+            || live.masterKeyID != known.masterKeyID || survey.isOvertaken && live.records > known.records
+    }
+
+    private mutating func look() throws -> Survey {
+        let folder = directory.backups.path
+        let stamps = try BackupFolder.files(in: folder).reduce(into: [:]) { $0[$1] = FileStamp(of: $1) }
+        if let survey, survey.stamps == stamps { return survey }
+        let files = try BackupRetention(in: folder, of: directory)
+        let key = try BackupKey(masterKey)
+        let latest = files.own.first { $0.verdict != nil }.flatMap {
+            (try? $0.isAuthentic(under: key)) == true ? $0 : nil
+        }
+        let isOvertaken = files.others.contains { other in
+            (try? latest?.isContinued(by: KMSDatabase.openForReading(other.path))) == true
+        }
+        let new = Survey(stamps: stamps, files: files, latest: latest, isOvertaken: isOvertaken)
+        survey = new
+        return new
+    }
+
+    /// A full data disk has its own finding.
+    private func publish(_ files: BackupRetention, _ live: BackupContent) {
+        let oldBackups = (files.own + files.others).filter { $0.content.hasEarlierKey(than: live) }.map(\.path)
+        try? BackupStatus.update(in: directory) { status in
+            status.unrelatedFiles = Array((files.others.map(\.path) + files.unreadable).prefix(BackupStatus.maxFiles))
+            status.oldKeyFiles = Array(
+                (Self.replacedData(of: directory, before: live) + oldBackups).prefix(BackupStatus.maxFiles))
+        }
+    }
+
+    /// The data that restores have moved aside, and that an earlier master key opens.
+    static func replacedData(of directory: DataDirectory, before live: BackupContent) -> [String] {
+        directory.replaced.filter { data in
+            guard Path.isTaken(data.databaseFile), let database = try? KMSDatabase.openWithoutTrace(data.databaseFile)
+            else { return false }
+            defer { try? database.close() }
+            return (try? database.read(BackupContent.init))?.hasEarlierKey(than: live) == true
+        }.map(\.path)
     }
 }

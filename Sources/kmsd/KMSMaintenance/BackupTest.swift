@@ -8,61 +8,108 @@ internal import KMSSupport
 /// `kmsd test-backup`: a whole restore into a temporary directory, with the operator's copy of the master key.
 package struct BackupTest {
     /// How that copy relates to the live KMS.
-    package enum KeyStanding { case current, other, notCompared }
+    package enum KeyStanding: Sendable { case current, other, notCompared }
 
-    package let file: String
+    package struct Result: Sendable {
+        package let restored: Restoration.Result
+        package let masterKey: KeyStanding
+        /// Whether the live data has come from the backup.
+        package let isContinued: Bool
+    }
+
+    package let choice: BackupChoice
     private let live: DataDirectory
     private let masterKey: MasterKeySource
+    private let environment: BackupEnvironment
 
-    /// - Parameter file: nil for the newest automatic backup, and "-" for standard input.
-    package init(of file: String?, live: DataDirectory, masterKey: MasterKeySource) throws {
-        self.file = try OldBackups.file(named: file, of: live)
+    private var file: String { choice.file }
+
+    /// - Parameter file: nil for the latest automatic backup, and "-" for standard input.
+    package init(of file: String?, live: DataDirectory, masterKey: MasterKeySource, _ environment: BackupEnvironment)
+        throws
+    {
+        choice = try BackupChoice(file, of: live)
         self.live = live
         self.masterKey = masterKey
-        if let path = masterKey.file, let copy = FileIdentity(of: path), copy == FileIdentity(of: live.masterKeyFile) {
+        self.environment = environment
+        guard let path = masterKey.file else { return }
+        guard !KeyFolder(of: live).has(path) else {
             throw StartError(
                 "\(path) is kmsd's own master key file, which would be lost with this machine; specify your copy",
                 .usage)
         }
-        if let path = masterKey.file { try live.refuseOwnFolder(Path.parent(of: path), for: path) }
+        try live.refuseOwnFolder(Path.parent(of: path), for: path)
     }
 
     package func run(
-        in scratch: String, retentionProblem: @escaping @Sendable (DataDirectory) -> String?,
-        progress: @escaping (String) -> Void, tell: @escaping (String) -> Void
-    ) throws -> (restored: Restoration.Result, masterKey: KeyStanding) {
+        in scratch: String, progress: @escaping (String) -> Void = { _ in }, tell: @escaping (String) -> Void
+    )
+        throws -> Result
+    {
         if !isPiped { try checkSpace(in: scratch) }
-        var template = Array((scratch + "/kmsd-test-XXXXXX").utf8CString)
-        guard mkdtemp(&template) != nil else { throw StartError(cannot: "create a directory in \(scratch)", errno) }
-        let folder = String(decoding: template.dropLast().map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self)
+        guard let folder = TemporaryPath.makeFolder(scratch + "/kmsd-test-") else {
+            throw StartError(cannot: "create a directory in \(scratch)", errno)
+        }
         defer { try? FileManager.default.removeItem(atPath: folder) }
         let source = isPiped ? try receive(into: folder) : file
+        let backup = BackupFile(source)
+        let id = try readLive { try $0.read(DataStore.masterKeyID) } ?? nil
+        let restored = try restore(
+            source, in: folder, isCurrent: id != nil && backup?.content.masterKeyID == id, progress, tell)
+        guard let id else { return Result(restored: restored, masterKey: .notCompared, isContinued: false) }
+        guard try restored.masterKey.id(in: ProcessContext.get()) == id else {
+            return Result(restored: restored, masterKey: .other, isContinued: false)
+        }
+        try TestedMasterKey(in: live).record(id: id, isElsewhere: isKeyElsewhere)
+        if Path.link(at: live.masterKeyFile) == nil, KeyFolder.id(ofFile: live.masterKeyFile) == id {
+            KeyFolder(of: live).takeKey(from: live, isTested: true, tell: tell)
+        }
+        guard let backup, try readLive({ try backup.isContinued(by: $0) }) == true else {
+            try forgetCopy()
+            return Result(restored: restored, masterKey: .current, isContinued: false)
+        }
+        if isElsewhere { try BackupStatus.update(in: live) { $0.record(copy: backup, at: environment.now()) } }
+        return Result(restored: restored, masterKey: .current, isContinued: true)
+    }
+
+    /// Status must not go on trusting what has failed.
+    ///
+    /// - Parameter isCurrent: the backup is sealed under the live master key.
+    private func restore(
+        _ source: String, in folder: String, isCurrent: Bool, _ progress: @escaping (String) -> Void,
+        _ tell: @escaping (String) -> Void
+    ) throws -> Restoration.Result {
         var restoration = Restoration(of: source, to: DataDirectory(folder + "/data"), masterKey: masterKey)
         restoration.tested = live
-        restoration.retentionProblem = retentionProblem
-        let restored: Restoration.Result
+        restoration.environment = environment
         do {
-            restored = try restoration.run(progress: progress, tell: tell)
+            return try restoration.run(progress: progress, tell: tell)
+        } catch let refusal as RestoreKeys.Refusal {
+            if isCurrent { try? TestedMasterKey(in: live).forget() }
+            throw refusal.reason
         } catch let error as StartError where error.cause == .data {
-            // Status must not go on calling a damaged backup ok.
-            try? TestedMasterKey(in: live).forget()
+            try? forgetCopy()
             throw error
         }
-        let standing = try standing(of: restored.masterKey)
-        if standing == .current {
-            try TestedMasterKey(in: live).record(
-                id: restored.masterKey.id(in: ProcessContext.get()), isElsewhere: isElsewhere)
-            KeyFolder(of: live).takeKeyOfDataDirectory(tested: restored.masterKey, tell: tell)
-        }
-        return (restored, standing)
+    }
+
+    private func forgetCopy() throws {
+        guard isElsewhere, BackupStatus.current(in: live).copy != nil else { return }
+        try BackupStatus.update(in: live) { $0.copy = nil }
     }
 
     private var isPiped: Bool { file == "-" }
 
     /// Whether the backup would survive the data's disk. Of a pipe, only the operator knows where it begins.
     package var isElsewhere: Bool {
-        guard isPiped else { return live.isSurvived(by: file) }
-        return lseek(STDIN_FILENO, 0, SEEK_CUR) < 0 || live.isSurvived(by: "/dev/stdin")
+        guard isPiped else { return environment.survives(file, live.databaseFile) }
+        return lseek(STDIN_FILENO, 0, SEEK_CUR) < 0 || environment.survives("/dev/stdin", live.databaseFile)
+    }
+
+    /// The same for the copy of the master key, which must also survive kmsd's own key. A variable is like a pipe.
+    package var isKeyElsewhere: Bool {
+        guard let copy = masterKey.file, masterKey.piped == nil else { return true }
+        return [live.databaseFile, KeyFolder(of: live).path].allSatisfy { environment.survives(copy, $0) }
     }
 
     private func receive(into folder: String) throws -> String {
@@ -98,13 +145,11 @@ package struct BackupTest {
         }
     }
 
-    private func standing(of key: MasterKey) throws -> KeyStanding {
-        if access(live.databaseFile, F_OK) != 0, errno == ENOENT { return .notCompared }
+    /// Returns nil if there is no live KMS.
+    private func readLive<Value>(_ body: (DatabaseQueue) throws -> Value) throws -> Value? {
+        if access(live.databaseFile, F_OK) != 0, errno == ENOENT { return nil }
         let database = try KMSDatabase.openWithoutTrace(live.databaseFile)
         defer { try? database.close() }
-        guard let wanted = try database.read({ db in try SettingStore.value(.masterKeyID, in: db) }) else {
-            return .notCompared
-        }
-        return try wanted == Array(key.id(in: ProcessContext.get()).utf8) ? .current : .other
+        return try body(database)
     }
 }

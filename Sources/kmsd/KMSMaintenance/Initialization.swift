@@ -103,11 +103,10 @@ package struct Initialization: Sendable {
     }
 
     private func store(_ key: Secret) throws -> String {
-        guard let masterKeyFile else {
-            let file = try KeyFolder(of: directory).store(key)
-            try KeyFolder.link(directory, to: file)
-            return file
-        }
+        guard let masterKeyFile else { return try KeyFolder(of: directory).store(key) }
+        // A key in memory is there on purpose, until the operator has sealed it.
+        let folder = Path.parent(of: masterKeyFile)
+        if Mount(of: folder)?.lifetime != .boot { try directory.requireLasting(keyFolder: folder) }
         try directory.write(key, to: masterKeyFile, mode: 0o600)
         try? FileCheck.sync(Path.parent(of: masterKeyFile))
         return masterKeyFile

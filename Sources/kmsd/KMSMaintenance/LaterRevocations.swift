@@ -11,31 +11,39 @@ struct LaterRevocations {
     /// Whether the entries include those of the directory's own database.
     private(set) var hasReadData: Bool = false
 
-    init(of directory: DataDirectory, backup: String, _ revocations: Revocations) {
-        for folder in Set([directory.backups.path, Path.parent(of: backup)].map { Path.resolved($0) ?? $0 }) {
-            let file = RevocationFile(of: directory, revocations, in: folder)
-            do {
-                let lines = try file.lines()
-                let intact = lines.compactMap(revocations.entry)
-                entries += intact
-                if intact.count < lines.count {
-                    gaps.append("\(file.path) has \(lines.count - intact.count) damaged lines")
-                }
-            } catch {
-                gaps.append("\(error)")
+    init(of directory: DataDirectory, backup: String, _ keys: StoreKeys) {
+        let beside = RevocationFile(of: directory, keys, in: Path.parent(of: backup))
+        add(beside, keys.revocations, beside.lines)
+        let own = RevocationFile(of: directory, keys)
+        let besideID = FileIdentity(of: beside.path)
+        add(own, keys.revocations) {
+            try directory.backups.withTimeout {
+                FileIdentity(of: own.path) == besideID && besideID != nil ? [] : try own.lines()
             }
         }
-        for earlier in [directory] + RestoreTarget.keptDirectories(of: directory)
-        where Path.isTaken(earlier.databaseFile) {
+        for earlier in [directory] + directory.replaced where Path.isTaken(earlier.databaseFile) {
             do {
                 let database = try KMSDatabase.openWithoutTrace(earlier.databaseFile)
                 defer { try? database.close() }
-                entries += try database.read { db in try Revocations.lines(in: db) }.compactMap(revocations.entry)
+                entries += try database.read { db in try Revocations.lines(in: db) }.compactMap(keys.revocations.entry)
                 if earlier.path == directory.path { hasReadData = true }
             } catch {
                 // The file beside the backups has the same entries.
                 if entries.isEmpty { gaps.append("\(earlier.databaseFile) is damaged") }
             }
+        }
+    }
+
+    private mutating func add(_ file: RevocationFile, _ revocations: Revocations, _ read: () throws -> [String]) {
+        do {
+            let lines = try read()
+            let intact = lines.compactMap(revocations.entry)
+            entries += intact
+            if intact.count < lines.count {
+                gaps.append("\(file.path) has \(lines.count - intact.count) damaged lines")
+            }
+        } catch {
+            gaps.append("\(error)")
         }
     }
 }

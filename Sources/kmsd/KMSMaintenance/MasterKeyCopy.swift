@@ -15,8 +15,7 @@ package struct MasterKeyCopy {
         (self.folder, self.directory) = (folder, directory)
         file = DataDirectory(folder).masterKeyFile
         try directory.refuseOwnFolder(folder, for: file)
-        guard FileIdentity(of: file) == nil || FileIdentity(of: file) != FileIdentity(of: directory.masterKeyFile)
-        else {
+        guard !KeyFolder(of: directory).has(file) else {
             throw StartError("\(file) is kmsd's own master key file; specify another folder", .usage)
         }
         guard AtomicFile(file) != nil else {

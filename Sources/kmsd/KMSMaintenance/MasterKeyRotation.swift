@@ -12,6 +12,7 @@ package struct MasterKeyRotation {
     package struct Result: Sendable {
         package var newKey: FoundMasterKey.Place
         package var oldKeyFile: String
+        package let key: MasterKey
     }
 
     private let replacement: KeyReplacement
@@ -42,23 +43,32 @@ package struct MasterKeyRotation {
             throw StartError("the new master key is the same as the old one; nothing was changed", .usage)
         }
         newText = try kind.text(of: newKey, in: context)
-        if newText != nil, case .variable(let name) = store.masterKey.place,
-            Path.isTaken(Path.target(of: directory.masterKeyFile))
-        {
-            throw StartError(
-                "\(directory.masterKeyFile) exists although the master key is in \(name), so nothing was changed; move "
-                    + "that file away", .cannotCreate)
-        }
-        if newText != nil, case .variable = store.masterKey.place {
-            try KeyFolder.link(directory, to: KeyFolder(of: directory).place(for: nil))
-        }
-        if case .file(let path, _) = store.masterKey.place { file = path } else { file = directory.masterKeyFile }
+        file = try Self.file(replacing: store.masterKey, isNeeded: newText != nil, in: directory)
         newPlace =
             switch kind {
             case .file: .file(file, isWrapped: false)
             case .passphrase: .file(file, isWrapped: true)
             case .variable(_, let name): .variable(name)
             }
+    }
+
+    /// The file in which kmsd looks for the present key.
+    package static func ownFile(of directory: DataDirectory) throws -> String {
+        try KMSDatabase.openForReading(directory.databaseFile).read(KeyFolder(of: directory).file)
+    }
+
+    private static func file(replacing old: FoundMasterKey, isNeeded: Bool, in directory: DataDirectory) throws
+        -> String
+    {
+        if case .file(let path, _) = old.place { return path }
+        let folder = KeyFolder(of: directory)
+        let id = try old.key.id(in: ProcessContext.get())
+        if let stale = folder.files.first(where: { KeyFolder.id(ofFile: $0) == id }) {
+            throw StartError(
+                "\(stale) would keep the old master key, which is also \(old.place.description), so nothing was changed; "
+                    + "move that file away", .cannotCreate)
+        }
+        return isNeeded ? try folder.freeName() : directory.masterKeyFile
     }
 
     /// In this order; a test stops after each.
@@ -81,7 +91,7 @@ package struct MasterKeyRotation {
             throw StartError(cannotWrite: "the database", error, at: directory.databaseFile)
         }
         try store.pool.close()
-        return Result(newKey: newPlace, oldKeyFile: oldFile)
+        return Result(newKey: newPlace, oldKeyFile: oldFile, key: newKey)
     }
 
     /// Beside the key file, unless the old key had none, or could not be moved.
@@ -126,22 +136,37 @@ package struct MasterKeyRotation {
     private func writeSuccessor() throws { try replacement.begin(newText, for: file, in: directory, store.pool) }
 
     private func reseal() throws {
-        _ = try store.pool.write { db in try Self.reseal(store.keys, under: newKey, in: db) }
+        try store.pool.write { db in
+            let keys = try Self.reseal(store.keys, under: newKey, earlierKeys: [], in: db)
+            try keys.chain.append([Self.event], in: db)
+        }
         try BackupKey(newKey).save(in: directory)
     }
 
+    static var event: AuditEvent { AuditEvent(system: "The master key was replaced") }
+
+    /// Works on the data of each release that has authenticated its backups, and keeps its format.
+    ///
+    /// - Parameter earlierKeys: those before the present one.
     /// - Returns: the keys that the database has afterwards.
-    static func reseal(_ keys: StoreKeys, under key: MasterKey, in db: Database) throws -> StoreKeys {
-        let new = try CryptoEngine(masterKey: key, in: keys.engine.context)
+    static func reseal(_ keys: StoreKeys, under key: MasterKey, earlierKeys: [MasterKey], in db: Database) throws
+        -> StoreKeys
+    {
+        let context = keys.engine.context
+        let new = try CryptoEngine(masterKey: key, in: context)
         for place in SealedPlace.all { try place.reseal(from: keys.engine, to: new, in: db) }
-        try StoreKeys.writeCheck(key, new, in: db)
-        try keys.chain.append([AuditEvent(system: "The master key was replaced")], in: db)
+        if try db.tableExists("revocation") {
+            let earlier = try earlierKeys.map { try CryptoEngine(masterKey: $0, in: context) }
+            try keys.revocations.reseal(by: new, from: [keys.engine] + earlier, in: db)
+        }
+        try StoreKeys.writeIDs(of: key, in: db)
         return try StoreKeys.open(new, in: db)
     }
 
     private func encryptOldKey() throws {
         do {
             try RetiredKeys(of: directory).store(store.masterKey.key, under: newKey, as: oldFile)
+            RetiredKeys(of: directory).encryptLeftovers(under: newKey) { _ in }
         } catch let error as StartError {
             throw StartError("the database now needs the new master key, but: \(error)", error.cause)
         }

@@ -19,6 +19,35 @@ enum OutputFile {
         return place
     }
 
+    /// `--force` is for older backups. A mistyped name must not destroy a key or the database behind a symbolic link.
+    static func refuseIrreplaceable(_ place: String, named file: String, _ directory: DataDirectory) throws(StartError)
+    {
+        let start = Self.start(of: place)
+        // Byte 18 is 2 in a database with a write-ahead log, such as another kmsd's. A backup has no such log.
+        let isDatabase =
+            FileIdentity(of: place) == FileIdentity(of: directory.databaseFile)
+            || (start.starts(with: "SQLite format 3".utf8) && start[18] == 2)
+        // A passphrase, a PEM key and an exported key are text. A damaged backup is not.
+        let text = start.prefix { $0 != 0 }
+        let isText =
+            !"SQLite format 3".utf8.starts(with: text) && text.allSatisfy { $0 >= 0x20 || (9...13).contains($0) }
+            && (start.dropFirst(text.count).allSatisfy { $0 == 0 } || start.starts(with: [0xFF, 0xFE]))
+        guard isDatabase || isText || MasterKeyFile.mayBe(at: place) else { return }
+        throw StartError(
+            "\(file) \(isDatabase ? "is the database of a server" : "may hold a key") and was not changed; specify another file",
+            .cannotCreate)
+    }
+
+    /// The first 20 bytes, padded with zeros.
+    private static func start(of path: String) -> [UInt8] {
+        var bytes = [UInt8](repeating: 0, count: 20)
+        let descriptor = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
+        guard descriptor >= 0 else { return bytes }
+        defer { close(descriptor) }
+        _ = read(descriptor, &bytes, 20)
+        return bytes
+    }
+
     private static func resolved(_ path: String) throws(StartError) -> String {
         var status = stat()
         if lstat(path, &status) == 0 {

@@ -18,17 +18,13 @@ package struct Restoration: Sendable {
     package var replaysRevocations: Bool = true
     package var acceptsUnauthenticated: Bool = false
     package var acceptsMissingRevocations: Bool = false
+    /// Restores what is intact in a backup that the checks refuse.
+    package var acceptsDamage: Bool = false
     /// Stops the server of the replaced data, once the backup has been verified.
     package var stopServer: @Sendable () throws -> Void = {}
     /// Makes this a test for that KMS, which gets no key file and no revocation.
     var tested: DataDirectory?
-    /// Returns what is wrong with a directory's `retention.conf`.
-    package var retentionProblem: @Sendable (DataDirectory) -> String? = { _ in nil }
-
-    /// A folder stands for its newest backup, and nil for the folder of the automatic ones.
-    package static func file(named path: String?, of directory: DataDirectory) throws -> String {
-        try OldBackups.file(named: path, of: directory)
-    }
+    package var environment: BackupEnvironment = BackupEnvironment()
 
     package init(of file: String, to directory: DataDirectory, masterKey: MasterKeySource) {
         self.file = file
@@ -48,7 +44,9 @@ package struct Restoration: Sendable {
         package var leftovers: [String] = []
         /// The scheduled deletions, with their new dates.
         package var deletions: [DeletionSchedule.Entry] = []
-        /// False for the backup of a release without a MAC.
+        /// What was damaged, and is left out or restricted.
+        package var losses: [String] = []
+        /// False for the backup of a release without a MAC, and for a damaged file.
         package var isAuthenticated: Bool
         /// The key that has opened the backup.
         let masterKey: MasterKey
@@ -62,14 +60,14 @@ package struct Restoration: Sendable {
         package var gaps: [String] = []
         /// Where the replaced data is now.
         package var keptData: String?
-        /// The objects that only the replaced data has, and those that were deleted there.
+        /// The objects that only the replaced data has, and those that it did not have, and that are usable again.
         package var missingObjects: [String] = []
         package var returnedObjects: [String] = []
     }
 
     /// - Parameters:
     ///   - progress: called now and then with what has been done until then.
-    ///   - tell: gets what the verification finds; then nothing is restored.
+    ///   - tell: gets what the verification finds.
     package func run(
         progress: @escaping (String) -> Void = { _ in }, tell: @escaping (String) -> Void
     ) throws -> Result {
@@ -79,7 +77,7 @@ package struct Restoration: Sendable {
             throw StartError(
                 "specify your copy of the master key with --master-key-file FILE or in KMSD_MASTER_KEY", .noInput)
         }
-        _ = try RestoreKeys.file(of: masterKey, for: directory)
+        try RestoreKeys.require(masterKey, for: directory)
         let leftovers = target.removeLeftovers()
         let kept = target.isOccupied ? target.keptPath : nil
         var lock: FileLock?
@@ -93,7 +91,11 @@ package struct Restoration: Sendable {
                 }
             }
             (result.leftovers, result.keptData) = (leftovers, kept)
-            if let kept, takeArchives(of: DataDirectory(kept)) { result.archives = nil }
+            guard let replaced = kept.map(DataDirectory.init) else { return result }
+            if takeArchives(of: replaced) { result.archives = nil }
+            let id = result.masterKeyFile.flatMap(KeyFolder.id)
+            let isStored = id != nil && KeyFolder.id(ofFile: replaced.masterKeyFile) == id
+            KeyFolder(of: directory).takeKey(from: replaced, isTested: isStored) { _ in }
             return result
         } catch let error as DatabaseError {
             throw StartError(cannotWrite: "the database", error, at: directory.path)
@@ -102,7 +104,7 @@ package struct Restoration: Sendable {
 
     // MARK: The backup
 
-    private func manifest() throws -> Backup.Manifest {
+    private func manifest() throws -> BackupFile.Manifest {
         try checkHeader()
         let source = try KMSDatabase.openForReading(file, remedy: "use another backup")
         do {
@@ -112,8 +114,8 @@ package struct Restoration: Sendable {
                     "\(file) is a kmsd database, not a backup, so it may lack its latest changes; "
                         + "create a backup with: kmsd backup --data DIR FILE", .data)
             }
-            let manifest = try JSONDecoder().decode(Backup.Manifest.self, from: Data(value))
-            guard manifest.version == Backup.Manifest(kmsd: "", time: "").version else {
+            let manifest = try JSONDecoder().decode(BackupFile.Manifest.self, from: Data(value))
+            guard manifest.version == BackupFile.Manifest(kmsd: "", time: "").version else {
                 throw StartError("a newer kmsd created the backup \(file); restore it with that version")
             }
             return manifest
@@ -160,38 +162,24 @@ package struct Restoration: Sendable {
 
     /// - Parameter freeze: ends all changes to the replaced data.
     private func fill(
-        _ temporary: DataDirectory, _ manifest: Backup.Manifest, _ progress: @escaping (String) -> Void,
+        _ temporary: DataDirectory, _ manifest: BackupFile.Manifest, _ progress: @escaping (String) -> Void,
         _ tell: @escaping (String) -> Void, freeze: () throws -> Void
     ) throws -> Result {
-        try copyDatabase(to: temporary, progress)
-        let code = try BackupMAC.remove(from: temporary.databaseFile)
-        let masterKeys = try KMSDatabase.openForReading(temporary.databaseFile).read { db in
-            try RestoreKeys(of: file, db, from: masterKey, for: tested ?? directory, isTest: tested != nil)
-        }
-        try authenticate(temporary, code: code, masterKeys.ofBackup)
-        try DatabaseQueue(path: temporary.databaseFile).writeWithoutTransaction(KMSDatabase.makeShrinkable)
-        // The key itself, so that nobody is asked for its passphrase again.
-        let store = try DataStore.open(
-            temporary, masterKey: MasterKeySource(variable: masterKeys.ofBackup.text), as: .backup, tell: progress)
-        let verification = try store.pool.read { db in
-            try Verification.run(db, store.keys.engine, progress: progress, tell: tell)
-        }
-        guard verification.findings == 0 else {
-            throw StartError("\(verification.summary) in the backup \(file); nothing was restored", .data)
-        }
+        let backup = try UnpackedBackup(of: self, in: temporary, progress: progress, tell: tell)
+        let (store, masterKeys) = (backup.store, backup.masterKeys)
         let authority = try store.pool.write { db in
             try SettingStore.remove(.backup, in: db)
             try temporary.makeJournal(try SettingStore.value(.journal, in: db) ?? [])
             try SettingStore.remove(.journal, in: db)
             try RetentionFile(in: temporary).restore(from: db, isWanted: keepsRetentionFile)
             try FleetStore.markReportsAsRestored(in: db)
-            try BackupLineage.recordRestore(ofBackupAt: Timestamp(iso8601: manifest.time), in: db)
             let postponed = try restartWaitingPeriods(in: db)
-            try store.keys.chain.append(
-                [AuditEvent(system: "Restored from a backup of \(manifest.time)")] + postponed, in: db)
+            let events = ["Restored from a backup of \(manifest.time)"] + (backup.losses ?? []).map { "Damaged: \($0)" }
+            try store.keys.chain.append(events.map { AuditEvent(system: $0) } + postponed, in: db)
+            try backup.acceptDamage(in: db)
             return try TLSIdentityStore.find(.authority, in: db)
         }
-        if let problem = retentionProblem(temporary) {
+        if let problem = environment.retentionProblem(temporary) {
             throw StartError(
                 "kmsd would not start with the limits in the backup \(file), so nothing was restored (\(problem)). "
                     + "Add --ignore-retention, and set the limits in kmsd.conf", .data)
@@ -201,15 +189,17 @@ package struct Restoration: Sendable {
             try temporary.write(Secret(try identity.certificate.pem()), to: temporary.authorityFile, mode: 0o644)
         }
         var result = Result(
-            time: manifest.time, verification: verification, isAuthenticated: code != nil,
-            masterKey: masterKeys.ofBackup)
+            time: manifest.time, verification: backup.verification, losses: backup.losses ?? [],
+            isAuthenticated: backup.isAuthenticated, masterKey: masterKeys.ofBackup)
+        try requireRevocations(store)
         if tested == nil {
-            try requireRevocations(store)
-            result.masterKeyFile = try masterKeys.install(for: directory)
+            // A restore that cannot store its key must fail while the old server still runs.
+            if masterKeys.hasFile { _ = try KeyFolder(of: directory).freeName() }
             try freeze()
-            try catchUp(store, masterKeys, from: Timestamp(iso8601: manifest.time) ?? .never, &result)
+            try catchUp(backup, from: Timestamp(iso8601: manifest.time) ?? .never, &result)
             try compareObjects(in: store, &result)
-            try BackupKey(masterKeys.latest.key).save(in: temporary)
+            try BackupKey(masterKeys.latest).save(in: temporary)
+            result.masterKeyFile = try masterKeys.install(for: directory)
         }
         result.deletions = try store.pool.read { db in try DeletionSchedule.all(in: db) }
         let link = try store.pool.read { db in try AuditStore.link(in: db) } ?? AuditLink()
@@ -217,18 +207,13 @@ package struct Restoration: Sendable {
         try store.pool.writeWithoutTransaction { db in _ = try db.checkpoint(.truncate) }
         try store.pool.close()
         try FileCheck.sync(temporary.databaseFile)
-        BackupStatus.create(in: temporary)
-        if let start = Timestamp(iso8601: manifest.time) {
-            BackupStatus.record((start, Path.resolved(file) ?? file), in: temporary)
-        }
-        if let file = result.masterKeyFile { try KeyFolder.link(temporary, to: file) }
         return result
     }
 
     /// The replaced data has all revocations, so with it a damaged file is harmless.
     private func requireRevocations(_ store: DataStore) throws {
         guard replaysRevocations, !acceptsMissingRevocations else { return }
-        let later = LaterRevocations(of: directory, backup: file, store.keys.revocations)
+        let later = LaterRevocations(of: directory, backup: file, store.keys)
         guard let gap = later.gaps.first, !later.hasReadData else { return }
         throw StartError(
             "a revocation may be missing (\(gap)), so nothing was restored. Use another copy of that file, or add "
@@ -236,18 +221,21 @@ package struct Restoration: Sendable {
     }
 
     /// Repeats the later rotations of the master key, and the later revocations.
-    private func catchUp(_ store: DataStore, _ masterKeys: RestoreKeys, from time: Timestamp, _ result: inout Result)
-        throws
-    {
-        let later = LaterRevocations(of: directory, backup: file, store.keys.revocations)
+    private func catchUp(_ backup: UnpackedBackup, from time: Timestamp, _ result: inout Result) throws {
+        let (store, masterKeys) = (backup.store, backup.masterKeys)
+        let later = LaterRevocations(of: directory, backup: file, store.keys)
         (result.knowsRevocations, result.gaps, result.isResealed) = (
             !later.entries.isEmpty, later.gaps, masterKeys.isRotated
         )
         result.revocations = try store.pool.write { db in
             var keys = store.keys
-            if masterKeys.isRotated { keys = try MasterKeyRotation.reseal(keys, under: masterKeys.latest.key, in: db) }
+            if masterKeys.isRotated {
+                keys = try MasterKeyRotation.reseal(
+                    keys, under: masterKeys.latest, earlierKeys: masterKeys.earlier, in: db)
+                try keys.chain.append([MasterKeyRotation.event], in: db)
+            }
             return try Replay(with: keys, earlierKeys: masterKeys.earlier, in: db)
-                .run(later.entries, at: time, applies: replaysRevocations)
+                .run(later.entries + backup.revocations, at: time, applies: replaysRevocations)
         }
     }
 
@@ -273,38 +261,6 @@ package struct Restoration: Sendable {
         return try DeletionSchedule.all(in: db).compactMap { entry in
             try DeletionSchedule.postpone(entry, to: Timestamp(seconds: now + entry.fullPeriod), in: db)?
                 .postponementEvent(because: "a backup was restored")
-        }
-    }
-
-    private func authenticate(_ copy: DataDirectory, code: [UInt8]?, _ masterKey: MasterKey) throws {
-        if let code {
-            if try Secret(BackupMAC.code(of: copy.databaseFile, BackupKey(masterKey))).equals(Secret(code)) { return }
-        } else {
-            let check = try KMSDatabase.openForReading(copy.databaseFile).read { db in
-                try StoreKeys.check(CryptoEngine(masterKey: masterKey, in: ProcessContext.get()), in: db)
-            }
-            if check == .withoutBackupKey {
-                guard !acceptsUnauthenticated, tested == nil else { return }
-                throw StartError(
-                    "an early release wrote \(file), so edited permissions cannot be detected, and nothing was restored; "
-                        + "if nobody could have changed the file, add --unauthenticated", .data)
-            }
-        }
-        throw StartError("the backup \(file) is damaged or was edited, so nothing was restored; use another one", .data)
-    }
-
-    /// Only these bytes are authenticated. SQLite would also read a journal beside the backup.
-    private func copyDatabase(to temporary: DataDirectory, _ progress: @escaping (String) -> Void) throws {
-        try temporary.makeDatabaseFile()
-        let descriptor = open(temporary.databaseFile, O_WRONLY | O_CLOEXEC)
-        defer { if descriptor >= 0 { close(descriptor) } }
-        var bytes = 0
-        try BackupMAC.forEachPart(of: file) { part in
-            guard writeAll(part, to: descriptor) else {
-                throw StartError(cannot: "write the database in \(directory.path)", errno)
-            }
-            bytes += part.count
-            progress("copied \(bytes) bytes")
         }
     }
 }

@@ -47,15 +47,6 @@ struct RestoreTarget {
         }
     }
 
-    /// The data that restores have moved aside.
-    static func keptDirectories(of directory: DataDirectory) -> [DataDirectory] {
-        let parent = Path.parent(of: directory.absolutePath)
-        let paths = ((try? GivenFile.names(inFolder: parent)) ?? []).map {
-            parent == "/" ? "/" + $0 : parent + "/" + $0
-        }
-        return paths.filter { $0.hasPrefix(directory.absolutePath + "-before") }.map(DataDirectory.init)
-    }
-
     /// Where the present data goes.
     var keptPath: String {
         var (path, number) = (directory.absolutePath + "-before", 1)

@@ -34,6 +34,9 @@ package final class KMSCore: Sendable {
     package let multiPart: MultiPart
     let rows: RowMACs
     let revocations: Revocations
+    private let storeKeys: StoreKeys
+    /// The file from which the next start reads the master key, unless the operator supplies it.
+    let masterKeyFile: String?
     let backups: BackupWatch
     let fleet: Fleet
     let isStandby: Locked<Bool> = Locked(false)
@@ -59,6 +62,8 @@ package final class KMSCore: Sendable {
         multiPart = MultiPart(engine: engine)
         chain = store.keys.chain
         (rows, revocations) = (store.keys.rows, store.keys.revocations)
+        storeKeys = store.keys
+        if case .file(let path, _) = store.masterKey.place { masterKeyFile = path } else { masterKeyFile = nil }
         backups = BackupWatch(store, logger: logger)
         let directory = Path.parent(of: pool.path)
         room = DiskRoom(directory: directory, logger: logger)
@@ -129,6 +134,17 @@ package final class KMSCore: Sendable {
         }
         if hasRevocations { await backups.copyRevocations() }
         return value
+    }
+
+    /// Repeats revocations that the data lacks, and returns a line for each change.
+    func replay(_ entries: [Revocations.Entry]) async throws -> [String] {
+        let changes = try await changeAll { [storeKeys, guardedGroups] db in
+            try guardedGroups.update(in: db)
+            return try Replay(with: storeKeys, in: db).apply(entries)
+        }
+        apps.forgetAll()
+        keys.forgetAll()
+        return changes
     }
 
     /// Ends all connections to the database. The last one is the one that writes, which then leaves no log behind.

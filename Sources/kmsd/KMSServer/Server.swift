@@ -23,7 +23,12 @@ package struct Server: Sendable {
     /// Reads the settings as the next start would.
     package var nextSettings: (@Sendable () throws -> Settings)?
 
-    package init(directory: DataDirectory, settings: Settings, logger: Logger) {
+    private let writeBackup: BackupWatch.Writer
+
+    package init(
+        directory: DataDirectory, settings: Settings, logger: Logger, writeBackup: @escaping BackupWatch.Writer
+    ) {
+        self.writeBackup = writeBackup
         self.directory = directory
         self.settings = settings
         self.logger = logger
@@ -39,7 +44,7 @@ package struct Server: Sendable {
         defer { lock.release() }
         DiskRoom.giveWhenFull(directory, logger: logger)
         let limits = FileLimit.fitting(settings.limits, logger: logger)
-        if !settings.isStandby { BackupWatch.backUpBeforeUpgrade(directory, logger: logger) }
+        if !settings.isStandby { await BackupWatch.backUpBeforeUpgrade(directory, writeBackup, logger: logger) }
         let core = try await KMSCore.open(
             directory, masterKey: masterKey, flushAudit: settings.flushAudit, limits: limits,
             as: settings.isStandby ? .standby : .primary, logger: logger)
@@ -50,7 +55,8 @@ package struct Server: Sendable {
         Request.limitBodies(to: limits.bodyBytes)
         let housekeeping = Housekeeping(core: core, retention: settings.retention, logger: logger)
         await housekeeping.recordLimits()
-        BackupStatus.create(in: directory)
+        // Later changes then need no space on the disk.
+        try? BackupStatus.update(in: directory) { _ in }
         let certificate = try await CertificateWatch(settings, core: core, logger: logger)
         if let nextSettings {
             core.startRehearsal.withLock {
@@ -94,7 +100,8 @@ package struct Server: Sendable {
             async let _ = edits.run()
             async let _ = forwarder?.watch()
             // A standby has nothing that the primary's backups lack.
-            async let _ = settings.isStandby ? () : core.backups.run(in: directory)
+            async let _ = settings.isStandby ? () : core.backups.run(in: directory, writeBackup)
+            async let _ = core.backups.watchRevocations(of: core)
             try await service.run {
                 let new = onReload()
                 await certificate.reload(new)

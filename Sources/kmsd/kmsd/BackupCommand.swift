@@ -1,15 +1,31 @@
 import ArgumentParser
+import Glibc
 import KMSMaintenance
+import KMSModel
 import KMSServer
 import KMSStore
+import KMSSupport
 
 struct BackupCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "backup", abstract: "Back up a data directory. The server can keep running.")
+            commandName: "backup",
+            abstract: "Back up a data directory, and check the backup as a restore would. The server can keep running.",
+            discussion: """
+                The check needs the master key. Without it, the backup is written, but status does not rely on it. For example:
+                  kmsd backup --copy-to /backup
+                """)
     }
 
     @OptionGroup var data: DataOption
+
+    @OptionGroup var masterKey: MasterKeyOptions
+
+    @Option(
+        help: ArgumentHelp(
+            "Back up if that is due, copy the latest backup to this folder on another disk or machine, and test it there.",
+            valueName: "dir"))
+    var copyTo: String?
 
     @Flag(help: "Overwrite the backup file if it exists. It must be a regular file outside the data directory.")
     var force = false
@@ -21,25 +37,100 @@ struct BackupCommand: ParsableCommand {
             """)
     var prune = false
 
+    /// The server runs the command, and logs its standard error.
+    @Flag(help: .private)
+    var automatic: Bool = false
+
     @Argument(help: "Path of the backup file to write. Default: a new file among the automatic backups.")
     var file: String?
 
+    static var environment: BackupEnvironment { BackupEnvironment { Settings.retentionProblem(in: $0) } }
+
+    func validate() throws {
+        guard copyTo == nil || file == nil else {
+            throw ValidationError("--copy-to names the files itself; omit the file")
+        }
+    }
+
     func run() throws {
+        let source = try masterKey.source(prompts: copyTo != nil).readingPipe()
+        try data.directory.checkModes()
+        if automatic { nice(19) }
+        guard let copyTo else { return try finish(backUp(with: key(from: source))) }
+        let key: MasterKey
+        do {
+            key = try DataStore.masterKey(of: data.directory, from: source).key
+        } catch {
+            try? BackupStatus.update(in: data.directory) { $0.hasCopyFailed = true }
+            throw error
+        }
+        var written: Backup.Result?
+        let result = try BackupCopy(of: data.directory, to: copyTo, masterKey: key, Self.environment)
+            .run(onPrune: showPruned) { written = try backUp(with: key) }
+        for line in result.choice.skipped { Output.line("also there:     \(line)") }
+        Self.show(oldKeyFiles: result.oldKeyFiles)
+        Output.line("tested copy:    \(result.choice.file), of \(Timestamp(seconds: result.time).rfc3339)")
+        if let written, written.verdict?.grade != .intact { try finish(written) }
+    }
+
+    /// A key that the operator has named must work. kmsd's own may need a passphrase, or be sealed in a TPM.
+    private func key(from source: MasterKeySource) throws -> MasterKey? {
+        do {
+            return try DataStore.masterKey(of: data.directory, from: source).key
+        } catch let error as StartError
+            where source.file == nil && source.variable == nil && masterKey.passphraseFile == nil
+        {
+            Output.line("no master key:  \(error)")
+            return nil
+        }
+    }
+
+    private func backUp(with key: MasterKey?) throws -> Backup.Result {
         var backup = Backup(of: data.directory, to: file)
         backup.overwrites = force
         backup.prunes = prune
-        let result = try backup.run { Output.line("deleted:        \($0), to free up space") }
+        backup.masterKey = key
+        backup.environment = Self.environment
+        backup.onSnapshot = BackupProcess.watchdog(followsParent: automatic)
+        var findings = 0
+        let result = try backup.run(onPrune: showPruned) { finding in
+            findings += 1
+            if findings <= 20 { Output.complain("damaged: \(finding)") }
+        }
         Output.line("backup:         \(file ?? result.file) (\(result.size) bytes)")
         Output.line("holds:          \(result.objects) objects, \(result.auditRecords) audit records")
         if let kept = result.keptAside {
-            Output.line("kept:           \(kept), the file's earlier content; it may have keys that this KMS lacks")
+            Output.line("kept:           \(kept), the file's earlier content, which this backup does not supersede")
         }
-        if let problem = Settings.retentionProblem(in: backup.directory) {
-            Output.line("warning:        kmsd will not start, and a restore needs --ignore-retention (\(problem))")
-        }
+        Self.show(oldKeyFiles: result.oldKeyFiles)
         if let archives = result.archives {
             Output.line("does not hold:  archives of the audit log; also copy the directory \(archives)")
         }
         Output.line("does not hold:  the master key; keep a copy of it elsewhere, because a restore needs both")
+        return result
+    }
+
+    private func finish(_ result: Backup.Result) throws {
+        let remedy: String
+        switch result.verdict?.grade {
+        case nil: return Output.line("not checked:    whether a restore accepts it; kmsd test-backup does that")
+        case .intact: return Output.line("checked:        a restore accepts it")
+        case .damagedLog: remedy = "the audit log is damaged, but the backup has every key; to go on with it, run"
+        case .damaged: remedy = "the data is damaged, so the earlier backups stay; to restore all that is intact, run"
+        }
+        let directory = data.directory.isPackaged ? "" : " --data \(data.directory.path.shellWord)"
+        let problem = StartError(
+            "\(remedy) kmsd restore --replace\(directory)\(file.map { " " + $0.shellWord } ?? "")", .data)
+        guard automatic else { throw problem }
+        Output.complain(problem.description)
+    }
+
+    private func showPruned(_ path: String) {
+        guard automatic else { return Output.line("deleted:        \(path), to free up space") }
+        Output.complain("deleted the backup \(path) to free up space")
+    }
+
+    static func show(oldKeyFiles: [String]) {
+        for path in oldKeyFiles { Output.line("old key opens:  \(path); delete it once you need none of its keys") }
     }
 }

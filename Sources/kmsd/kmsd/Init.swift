@@ -76,7 +76,8 @@ struct Init: ParsableCommand {
         Output.line("data directory: \(initialization.directory.path)")
         Output.line("master key:     \(masterKeyPlace(result.masterKeyFile ?? ""))")
         Output.line(
-            "backups:        \(initialization.directory.backups.path) (kmsd writes them; copy them to another machine)")
+            "backups:        \(initialization.directory.backups.path) (kmsd writes them; kmsd backup --copy-to copies them)"
+        )
         Output.line("CA certificate: \(initialization.directory.authorityFile) (clients trust this one)")
         Output.line("server names:   \(result.hosts.joined(separator: " "))")
         Output.line(

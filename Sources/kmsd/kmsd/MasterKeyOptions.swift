@@ -5,13 +5,16 @@ import KMSSupport
 
 /// Where the master key of a data directory is.
 struct MasterKeyOptions: ParsableArguments {
-    @Option(help: "Master key file. Default: KMSD_MASTER_KEY if set, otherwise master.key in the data directory.")
+    @Option(
+        help:
+            "Master key file. Default: KMSD_MASTER_KEY if set, otherwise kmsd's own key in /var/lib/kmsd-key or DIR-key."
+    )
     var masterKeyFile: String?
 
     @Option(help: "File containing the master key passphrase. Default: KMSD_PASSPHRASE if set, otherwise a prompt.")
     var passphraseFile: String?
 
-    func source() -> MasterKeySource {
+    func source(prompts: Bool = true) -> MasterKeySource {
         // Taken out of the environment at once, also when they are not needed.
         let passphrase = SecretVariable.take("KMSD_PASSPHRASE")
         return MasterKeySource(file: masterKeyFile, variable: SecretVariable.take("KMSD_MASTER_KEY")) {
@@ -20,7 +23,7 @@ struct MasterKeyOptions: ParsableArguments {
                 return try SecretFile.readings(passphraseFile, what: "passphrase", tell: Output.complain)
             }
             if let passphrase { return [passphrase] }
-            guard let answer = Terminal.askSecret("Passphrase of the master key: "), !answer.isEmpty else {
+            guard prompts, let answer = Terminal.askSecret("Passphrase of the master key: "), !answer.isEmpty else {
                 throw StartError(
                     "the master key is protected by a passphrase; provide it with --passphrase-file FILE, "
                         + "in KMSD_PASSPHRASE or at a terminal", .noInput)

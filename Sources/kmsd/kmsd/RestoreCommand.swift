@@ -1,7 +1,6 @@
 import ArgumentParser
 import KMSMaintenance
 import KMSModel
-import KMSServer
 import KMSStore
 
 struct RestoreCommand: ParsableCommand {
@@ -28,22 +27,27 @@ struct RestoreCommand: ParsableCommand {
     @Flag(help: "Go on although the record of the later revocations is damaged.")
     var acceptMissingRevocations: Bool = false
 
+    @Flag(
+        help: "Restore what is intact in a damaged or edited backup, and list the rest. A damaged row grants nothing.")
+    var acceptDamage: Bool = false
+
     @Flag(help: "Accept a backup of release 0.2.0 or earlier, in which edited permissions cannot be detected.")
     var unauthenticated: Bool = false
 
     @OptionGroup var masterKey: MasterKeyOptions
 
-    @Argument(help: "Backup file, or a folder for its newest one. Default: the folder of the automatic backups.")
+    @Argument(help: "Backup file, or a folder for its latest one. Default: the folder of the automatic backups.")
     var file: String?
 
     func run() throws {
         let directory = data.directory
         let line = ProgressLine(isWanted: progress)
         defer { line.clear() }
-        var restoration = Restoration(
-            of: try Restoration.file(named: file, of: directory), to: directory, masterKey: masterKey.source())
+        let choice = try BackupChoice(file, of: directory, acceptsDamage: acceptDamage)
+        var restoration = Restoration(of: choice.file, to: directory, masterKey: try masterKey.source().readingPipe())
         restoration.keepsRetentionFile = !ignoreRetention
-        restoration.retentionProblem = { Settings.retentionProblem(in: $0) }
+        restoration.environment = BackupCommand.environment
+        restoration.acceptsDamage = acceptDamage
         restoration.replaces = replace
         restoration.replaysRevocations = !ignoreRevocations
         restoration.acceptsMissingRevocations = acceptMissingRevocations
@@ -56,7 +60,7 @@ struct RestoreCommand: ParsableCommand {
                 Output.line($0)
             }
             line.clear()
-            show(result, of: restoration.file)
+            show(result, of: choice)
             summary = result.verification.summary
         }
         var steps = [
@@ -73,20 +77,18 @@ struct RestoreCommand: ParsableCommand {
         Output.line(summary)
     }
 
-    private func show(_ result: Restoration.Result, of file: String) {
+    private func show(_ result: Restoration.Result, of choice: BackupChoice) {
         let directory = data.directory
         Output.line("data directory: \(directory.path)")
-        Output.line("backup of:      \(result.time) (\(file))")
+        Output.line("backup of:      \(result.time) (\(choice.file))")
+        for skipped in choice.skipped { Output.line("skipped:        \(skipped)") }
+        for loss in result.losses { Output.line("damaged:        \(loss)") }
         let key = result.masterKeyFile ?? "the one in KMSD_MASTER_KEY, which is stored nowhere"
         Output.line("master key:     \(key)\(result.isResealed ? " (not the backup's, but its successor)" : "")")
         Output.line("CA certificate: \(directory.authorityFile) (clients trust this one)")
         if let kept = result.keptData { Output.line("replaced data:  \(kept)") }
         for name in result.missingObjects { Output.line("only there:     \(name.quoted)") }
-        for name in result.returnedObjects {
-            Output.line(
-                "back again:     \(name.quoted), which the replaced data did not have; delete it if it must not be used"
-            )
-        }
+        for name in result.returnedObjects { Output.line("back again:     \(name.quoted)") }
         if let archives = result.archives {
             Output.line("not restored:   archives of the audit log; copy them to \(archives)")
         }

@@ -92,7 +92,10 @@ struct Serve: AsyncParsableCommand {
         MemoryArenas.limit()
         let level = LogLevel(settings.logLevel)
         LoggingSystem.bootstrap { label in LineLog(label: label, format: settings.logFormat, level: level) }
-        var server = Server(directory: DataDirectory(data), settings: settings, logger: Logger(label: "kmsd"))
+        let directory = DataDirectory(data)
+        var server = Server(
+            directory: directory, settings: settings, logger: Logger(label: "kmsd"),
+            writeBackup: BackupProcess(of: directory).run)
         server.masterKey = source
         server.manager = ServiceManager(environment: environment)
         server.nextSettings = { try self.settings(environment) }

@@ -104,7 +104,10 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     case masterKeyUntested = "master-key-untested"
     case masterKeyOverdue = "master-key-overdue"
     case backupOnDataDisk = "backup-on-data-disk"
+    case masterKeyOnDataDisk = "master-key-on-data-disk"
     case backupFailed = "backup-failed"
+    case backupDamaged = "backup-damaged"
+    case backupKept = "backup-kept"
 
     // Permissions.
     case appCanDelete = "app-can-delete"
@@ -161,8 +164,10 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
         case .unrenewed: Row(.renewal, .failure, name: "unscheduled")
         case .nodeDown: Row(.failover, .warning)
         case .fallbackBehind, .cannotFailOver: Row(.failover, .failure)
-        case .backupPending, .masterKeyUntested, .backupOnDataDisk: Row(.backup, .warning)
-        case .formerKey, .auditNotForwarded, .backupMissing, .backupFailed, .masterKeyOverdue: Row(.backup, .failure)
+        case .backupPending, .masterKeyUntested, .backupOnDataDisk, .masterKeyOnDataDisk, .backupKept:
+            Row(.backup, .warning)
+        case .formerKey, .auditNotForwarded, .backupMissing, .backupFailed, .backupDamaged, .masterKeyOverdue:
+            Row(.backup, .failure)
         case .appCanDelete, .keyExportable, .keyOnDisk: Row(.access, .warning)
         }
     }

@@ -1,16 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import KMSModel
+import KMSSupport
 
 /// Judges what a KMS says about itself.
 package enum KMSRules {
-    package typealias Key = (name: String, createdAt: Int64)
-
-    /// A nightly snapshot has a new key within this time, and an operator has tested a new master key.
-    private static var graceSeconds: Int64 { 36 * 3_600 }
+    package typealias Key = (id: String, name: String, createdAt: Int64)
 
     package static func findings(_ state: LastBackup, keys: [Key], at now: Int64) -> [Finding] {
         guard state.isStandby == true else {
-            return nextStart(state) + provenBackup(state, keys: keys, at: now) + forwarding(state)
+            return nextStart(state) + BackupRules(state, at: now).findings(keys) + forwarding(state)
         }
         return nextStart(state) + [
             Finding(
@@ -29,10 +27,10 @@ package enum KMSRules {
     private static func nextStart(_ state: LastBackup) -> [Finding] {
         var found = (state.lostFiles ?? []).map { file in
             Finding(
-                .kmsdStartFails, "kmsd would not start again, because its data directory has lost \(file)",
-                remedy: file == "master.key"
-                    ? "On kmsd's machine, put your copy back: `install -o kmsd -m 0600 COPY $(readlink -m /var/lib/kmsd/data/master.key)`."
-                    : "Restore the last backup, as backup.md says.")
+                .kmsdStartFails, "kmsd would not start again, because it has lost \(file)",
+                remedy: file.hasSuffix(".sqlite")
+                    ? "Restore the last backup, as backup.md says."
+                    : "On kmsd's machine, put your copy back: `install -o kmsd -m 0600 COPY \(file.shellWord)`.")
         }
         if state.hasInvalidSettings == true {
             found.append(
@@ -50,44 +48,5 @@ package enum KMSRules {
                 ))
         }
         return found
-    }
-
-    private static func provenBackup(_ state: LastBackup, keys: [Key], at now: Int64) -> [Finding] {
-        let found = backup(state, keys: keys, at: now)
-        let problems = found.filter { $0.level != .ok }
-        if state.hasUntestedMasterKey == true {
-            let isOverdue = state.untestedSince.map { $0.seconds < now - graceSeconds } ?? false
-            let kind: FindingKind = isOverdue ? .masterKeyOverdue : .masterKeyUntested
-            return [Finding(kind, LastBackup.untestedMasterKey, remedy: state.testInstruction)] + problems
-        }
-        guard state.isOnDataDisk == true else { return found }
-        let remedy = """
-            Copy its backups (normally /var/lib/kmsd-backup) to another disk or machine regularly, and test that copy: \
-            `kmsd test-backup --master-key-file KEY-COPY FOLDER`.
-            """
-        return [Finding(.backupOnDataDisk, "no backup is known that would survive kmsd's disk", remedy: remedy)]
-            + problems
-    }
-
-    private static func backup(_ state: LastBackup, keys: [Key], at now: Int64) -> [Finding] {
-        guard state.failed != true else {
-            let remedy =
-                "Run \(state.instruction). \(state.isSnapshot ? "The unit's" : "kmsd's") journal has the cause."
-            return [Finding(.backupFailed, "the last backup has failed", remedy: remedy)]
-        }
-        var missing = keys
-        if let start = state.startedAt {
-            missing = keys.filter { $0.createdAt >= start.seconds }
-            if missing.isEmpty { return [.ok(.backup, "the backup of \(start.rfc3339) has every key")] }
-        }
-        if missing.isEmpty { return [.ok(.backup, "there is no key yet")] }
-        return missing.map { key in
-            Finding(
-                key.createdAt < now - graceSeconds ? .backupMissing : .backupPending, of: key.name,
-                "the key has not been backed up, nor has any newer key",
-                remedy: state.isSnapshot
-                    ? "Run \(state.instruction), and keep the unit's timer enabled."
-                    : "kmsd backs up within five minutes. To do that now, run \(state.instruction).")
-        }
     }
 }

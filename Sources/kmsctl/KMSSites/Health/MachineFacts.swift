@@ -128,7 +128,9 @@ package struct FailedRun: Codable {
     var service: String?
 
     static var backupUnits: [String] { ["kmsd-backup", "kms-snapshot"] }
-    var isBackup: Bool { Self.backupUnits.contains { service == $0 + ".service" } }
+    var isBackup: Bool {
+        Self.backupUnits.contains { service == $0 + ".service" || service?.hasPrefix($0 + "@") == true }
+    }
 
     package init(command: String, cause: String, since: Int64, mayBeOver: Bool) {
         self.command = command

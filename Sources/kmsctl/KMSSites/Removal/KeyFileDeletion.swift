@@ -137,14 +137,12 @@ package final class KeyFileDeletion: SiteChange {
                 "kmsctl cannot see whether the KMS has a backup.", "If it has one with this key, add --allow-no-backup."
             )
         }
-        guard backup.hasUntestedMasterKey != true else {
-            return ("It may be the only copy, because \(LastBackup.untestedMasterKey).", backup.testInstruction)
-        }
-        let remedy = "Run \(backup.instruction), or add --allow-no-backup."
-        guard let start = backup.startedAt else { return ("The KMS has no backup.", remedy) }
-        // Both times are whole seconds, so a key of the same second may be missing.
-        guard key.createdAt ?? start >= start else { return nil }
-        return ("The key \"\(name)\" is newer than the KMS's last backup, of \(start.rfc3339).", remedy)
+        let dated = (id: key.kid ?? "", name: name, createdAt: key.createdAt?.seconds ?? .max)
+        guard let doubt = BackupRules(backup, at: Timestamp.now.seconds).doubt(about: dated) else { return nil }
+        return (
+            "It may be the only copy that survives the KMS's machine (\(doubt.text)).",
+            "\(doubt.remedy ?? "") Or add --allow-no-backup."
+        )
     }
 
     /// The file must not be the last working copy.

@@ -19,12 +19,12 @@ struct AppCheck {
             let id: String = row["app_id"]
             let label = "app \(id) \((row["name"] as String).quoted)"
             guard let secret = try? engine.open(Array(row["sealed_secret"] as Data), as: .appSecret(id: id)) else {
-                findings.add("\(label): its secret cannot be decrypted with the master key")
+                findings.add("\(label): its secret cannot be decrypted with the master key", row: .init("app", id))
                 continue
             }
             let hash = try secret.withBytes { try Digest.hash(Data($0), .sha256, in: engine.context) }
             if !Secret(hash).equals(Secret(Array(row["secret_hash"] as Data))) {
-                findings.add("\(label): its login hash does not match its secret")
+                findings.add("\(label): its login hash does not match its secret", row: .init("app", id))
             }
         }
         return count

@@ -23,7 +23,7 @@ struct AuditCheck {
             count += 1
             if count.isMultiple(of: 10_000) { findings.reached("\(count) audit records") }
             guard entry.sequence > begin.sequence else {
-                findings.add(
+                findings.addOfLog(
                     "\(Self.label(entry)): it was inserted; the log starts at record number \(begin.sequence &+ 1)")
                 return
             }
@@ -33,12 +33,12 @@ struct AuditCheck {
             if continues {
                 good = entry.chain
             } else if entry.sequence == expected {
-                findings.add(
+                findings.addOfLog(
                     "\(Self.label(entry)): it does not continue the chain: it was changed, moved or inserted, "
                         + "or a record before it was")
             }
             if continues, !columnsFit {
-                findings.add("\(Self.label(entry)): its query columns do not match the record")
+                findings.addOfLog("\(Self.label(entry)): its query columns do not match the record")
             }
             last = entry
         }
@@ -47,7 +47,7 @@ struct AuditCheck {
     }
 
     private func missing(_ numbers: ClosedRange<Int64>, before entry: AuditStore.Entry) {
-        findings.add("\(Findings.records(numbers)): removed; the next one is \(Self.label(entry))")
+        findings.addOfLog("\(Findings.records(numbers)): removed; the next one is \(Self.label(entry))")
     }
 
     /// Compares the last record with the head.
@@ -63,11 +63,11 @@ struct AuditCheck {
         let count = last?.sequence ?? begin.sequence
         if head.count > count {
             let rest = last.map { "the log now ends with \(Self.label($0))" } ?? "nothing is left"
-            findings.add("\(Findings.records((count + 1)...head.count)): removed from the end; \(rest)")
+            findings.addOfLog("\(Findings.records((count + 1)...head.count)): removed from the end; \(rest)")
         } else if head.count < count {
             findings.add("\(Findings.records((head.count + 1)...count)): added by a program other than kmsd")
         } else if let last, head.chain != last.chain {
-            findings.add("\(Self.label(last)): its chain value does not match the head of the log")
+            findings.addOfLog("\(Self.label(last)): its chain value does not match the head of the log")
         }
     }
 

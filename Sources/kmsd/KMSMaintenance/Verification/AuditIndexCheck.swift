@@ -15,7 +15,7 @@ struct AuditIndexCheck {
             let stored: AuditBlock = try AuditBlock(stored: number, in: db)
             if block == stored { continue }
             let range = AuditBlock.sequences(of: number)
-            findings.add(
+            findings.addOfLog(
                 "index of the audit log: it does not match records \(range.lowerBound) to \(range.upperBound), "
                     + "so queries omit some of them")
         }

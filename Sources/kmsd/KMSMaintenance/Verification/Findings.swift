@@ -1,6 +1,15 @@
-/// What a verification found: each finding is told at once, none is kept, so that memory does not grow with them.
+internal import KMSStore
+
+/// What a verification found. Each finding is told immediately.
 final class Findings {
     private(set) var count = 0
+    private(set) var first: String?
+    /// Those that cost no key and no permission.
+    private(set) var ofLog: [String] = []
+    private(set) var rows: [Salvage.Row] = []
+    /// Also counts the accepted ones, which are not told.
+    private(set) var logDamage: Int = 0
+    var accepted: Set<String> = []
     private let tell: (String) -> Void
     private let progress: (String) -> Void
 
@@ -10,9 +19,18 @@ final class Findings {
     }
 
     /// - Parameter finding: one line that begins with the name of the thing.
-    func add(_ finding: String) {
+    func add(_ finding: String, row: Salvage.Row? = nil) {
         count += 1
+        first = first ?? finding
+        if let row { rows.append(row) }
         tell(finding)
+    }
+
+    func addOfLog(_ finding: String) {
+        logDamage += 1
+        guard !accepted.contains(finding) else { return }
+        ofLog.append(finding)
+        add(finding)
     }
 
     static func records(_ numbers: ClosedRange<Int64>) -> String {

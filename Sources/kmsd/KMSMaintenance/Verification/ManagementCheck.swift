@@ -15,15 +15,15 @@ struct ManagementCheck {
         try AuditStore.forEach(of: ManagementStore.table, in: db) { entry, columnsFit in
             let name: String = "the copy of \(AuditCheck.label(entry))"
             if chain.value(ofCopy: entry.record.utf8, number: entry.sequence, after: last.chain) != entry.chain {
-                findings.add("\(name): it was changed or inserted, or management records before it were removed")
+                findings.addOfLog("\(name): it was changed or inserted, or management records before it were removed")
             } else if !columnsFit {
-                findings.add("\(name): its query columns do not match the record")
+                findings.addOfLog("\(name): its query columns do not match the record")
             }
             last = AuditLink.Mark(sequence: entry.sequence, chain: entry.chain)
             if entry.sequence <= link.deleted.sequence { count += 1 }
         }
         if last != link.management.last {
-            findings.add(
+            findings.addOfLog(
                 "management records: the last copy is not that of audit record \(link.management.last.sequence), "
                     + "so records were removed from the end, or added")
         }

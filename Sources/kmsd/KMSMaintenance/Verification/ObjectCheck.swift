@@ -24,7 +24,9 @@ struct ObjectCheck {
             var rows: [CopiedRow] = []
             while rows.count < ObjectCheck.batch, let row = try cursor.next() { rows.append(CopiedRow(row)) }
             guard !rows.isEmpty else { return count }
-            for finding in AllCores.map(rows, { examination.findings($0.row) }).joined() { findings.add(finding) }
+            for (row, found) in zip(rows, AllCores.map(rows) { examination.findings($0.row) }) {
+                for finding in found { findings.add(finding, row: .init("sobject", row.row["kid"])) }
+            }
             count += rows.count
             findings.reached("\(count) of \(total) objects")
         }

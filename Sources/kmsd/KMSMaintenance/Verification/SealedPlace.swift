@@ -26,10 +26,9 @@ package struct SealedPlace: Sendable {
             switch SettingStore.Name(rawValue: id) {
             case .auditKey: .auditKey
             case .transientKey: .transientKey
-            // A new check is written with each master key.
-            case .masterKeyCheck, .masterKeyID, .keyReplacement, .auditLimits, .auditForwarded, .hosts, .allowedExports,
-                .retentionFile,
-                .cleanShutdown, .writeProbe, .backup, .backupKeyID, .restores, .journal, nil:
+            case .masterKeyCheck: .masterKeyCheck
+            case .masterKeyID, .keyReplacement, .auditLimits, .auditForwarded, .hosts, .allowedExports, .retentionFile,
+                .cleanShutdown, .writeProbe, .backup, .backupKeyID, .acceptedDamage, .journal, nil:
                 nil
             }
         }
@@ -85,7 +84,8 @@ package struct SealedPlace: Sendable {
     func check(with engine: CryptoEngine, _ findings: Findings, in db: Database) throws {
         try forEach(in: db) { name, box, sealed in
             guard (try? engine.open(box, as: sealed)) == nil else { return }
-            findings.add("\(table) \(name): its \(column) cannot be decrypted with the master key")
+            findings.add(
+                "\(table) \(name): its \(column) cannot be decrypted with the master key", row: .init(table, name))
         }
     }
 

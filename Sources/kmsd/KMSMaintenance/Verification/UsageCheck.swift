@@ -21,7 +21,7 @@ struct UsageCheck {
         try UsageHistory.forEach(in: db) { use, time in
             guard use.isOperation else { return }
             guard let id = ids[use] else {
-                if missing.insert(use).inserted { findings.add("usage statistics: \(name(use)) is missing") }
+                if missing.insert(use).inserted { findings.addOfLog("usage statistics: \(name(use)) is missing") }
                 return
             }
             counted[Day(id: id, start: UsageUnit.day.start(of: max(time, 0))), default: 0] += 1
@@ -55,7 +55,7 @@ struct UsageCheck {
         while let row = try rows.next() {
             let (id, start, excess): (String, Int64, Int64) = (row[0], row[1], row[2])
             let difference = "\(excess.magnitude) too \(excess > 0 ? "high" : "low")"
-            findings.add("usage statistics: the total of \(id) on \(date(start)) is \(difference)")
+            findings.addOfLog("usage statistics: the total of \(id) on \(date(start)) is \(difference)")
         }
     }
 
@@ -76,7 +76,7 @@ struct UsageCheck {
 
     private func compare(_ stored: Int64, _ counted: Int64, _ isWhole: Bool, _ day: Day, _ uses: [Int64: AuditUse]) {
         guard stored < counted || isWhole && stored > counted else { return }
-        findings.add(
+        findings.addOfLog(
             "usage statistics: \(uses[day.id].map(name) ?? "row \(day.id)") has \(stored) on \(date(day.start)), "
                 + "and the audit log has \(counted)")
     }

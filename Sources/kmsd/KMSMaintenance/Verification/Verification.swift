@@ -21,6 +21,10 @@ package struct Verification {
         package var tlsKeys = 0
         package var auditRecords = 0
         package var findings = 0
+        var firstFinding: String?
+        /// The findings that cost no key and no permission.
+        var logFindings: [String] = []
+        var damagedRows: [Salvage.Row] = []
 
         /// One line for the operator.
         package var summary: String {
@@ -101,9 +105,12 @@ package struct Verification {
         result.findings += findings.count
     }
 
-    /// Verifies an open database, whose connection has the functions of `RowMACs`.
+    /// Verifies an open database, whose connection has the functions of `RowMACs`. A restore accepts a backup by this.
+    ///
+    /// - Parameter skipsAccepted: the `AcceptedDamage` is no finding.
     package static func run(
-        _ db: Database, _ engine: CryptoEngine, progress: @escaping (String) -> Void = { _ in },
+        _ db: Database, _ engine: CryptoEngine, skipsAccepted: Bool = false,
+        progress: @escaping (String) -> Void = { _ in },
         tell: @escaping (String) -> Void
     ) throws -> Result {
         let findings = Findings(progress: progress, tell: tell)
@@ -111,6 +118,7 @@ package struct Verification {
         // Rows of a damaged file or of a changed schema may be of any kind: what follows could not read them.
         if try DatabaseCheck.isWhole(db, findings) {
             findings.reached("the database file")
+            if skipsAccepted { findings.accepted = AcceptedDamage(in: db).logFindings }
             try DatabaseCheck.foreignKeys(db, findings)
             result.tlsKeys = try TLSKeyCheck(engine: engine, findings: findings).run(in: db)
             result.apps = try AppCheck(engine: engine, findings: findings).run(in: db)
@@ -118,15 +126,23 @@ package struct Verification {
             for place in SealedPlace.all where !place.hasOwnCheck { try place.check(with: engine, findings, in: db) }
             if let keys = keys(engine, db, findings) {
                 try keys.rows.verify(in: db, tell: findings.add)
-                let before = findings.count
-                result.auditRecords = try AuditCheck(chain: keys.chain, findings: findings).run(in: db)
-                if findings.count == before { try UsageCheck(findings: findings).run(in: db) }
-                result.auditRecords += try ManagementCheck(chain: keys.chain, findings: findings).run(in: db)
-                try AuditIndexCheck(findings: findings).run(in: db)
+                result.auditRecords = try checkLog(keys.chain, db, findings)
             }
         }
         result.findings = findings.count
+        result.firstFinding = findings.first
+        result.logFindings = findings.ofLog
+        result.damagedRows = findings.rows
         return result
+    }
+
+    private static func checkLog(_ chain: AuditChain, _ db: Database, _ findings: Findings) throws -> Int {
+        let before = findings.count
+        var records = try AuditCheck(chain: chain, findings: findings).run(in: db)
+        if findings.count == before, findings.logDamage == 0 { try UsageCheck(findings: findings).run(in: db) }
+        records += try ManagementCheck(chain: chain, findings: findings).run(in: db)
+        try AuditIndexCheck(findings: findings).run(in: db)
+        return records
     }
 
     private static func keys(_ engine: CryptoEngine, _ db: Database, _ findings: Findings) -> StoreKeys? {

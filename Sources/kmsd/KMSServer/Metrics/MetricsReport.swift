@@ -130,9 +130,15 @@ struct MetricsReport {
             return
         }
         out.add(
-            "kmsd_backup_last_success_timestamp_seconds", .gauge, "Last successful backup, in Unix time; 0 if none.",
-            status.lastSuccess)
-        out.add("kmsd_backup_failed", .gauge, "1 if the last backup failed.", status.hasFailed ? 1 : 0)
+            "kmsd_backup_last_success_timestamp_seconds", .gauge,
+            "Last backup that has passed the checks of a restore, in Unix time; 0 if none.", status.lastSuccess)
+        out.add(
+            "kmsd_backup_last_copy_timestamp_seconds", .gauge,
+            "Last tested backup on another disk or machine, in Unix time; 0 if none.", status.copy?.time ?? 0)
+        let hasFailed = status.hasFailed || status.isDamaged || status.hasCopyFailed || core.backups.hasFailed
+        out.add(
+            "kmsd_backup_failed", .gauge, "1 if the last backup or its copy has failed, or is damaged.",
+            hasFailed ? 1 : 0)
     }
 
     private func addProcess(to out: inout Exposition) {

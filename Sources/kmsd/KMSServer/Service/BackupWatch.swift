@@ -2,57 +2,106 @@
 internal import Dispatch
 internal import GRDB
 internal import KMSMaintenance
-internal import KMSStore
+package import KMSStore
 internal import KMSSupport
 internal import Logging
 
-/// Writes the server's backups, and the copy of its revocations. Each has a thread of its own, because their disk may hang.
-final class BackupWatch: Sendable {
+/// Has the server's backups written, and copies its revocations. Each has a thread of its own, because their disk may hang.
+package final class BackupWatch: Sendable {
+    /// Writes and checks a backup, without the key if there is none. Its second argument gets what the log should have.
+    package typealias Writer = @Sendable (MasterKey?, @Sendable (String) -> Void) throws -> Void
+
     private let file: RevocationFile
     private let pool: DatabasePool
+    private let masterKey: MasterKey
     private let logger: Logger
-    private let revocationQueue: DispatchQueue = DispatchQueue(label: "kmsd revocations")
-    private let backupQueue: DispatchQueue = DispatchQueue(label: "kmsd backups")
+    private let revocations: Worker = Worker("kmsd revocations", overdue: .seconds(15))
+    private let backups: Worker = Worker("kmsd backups", overdue: .seconds(3_600))
     private let lastComplaints: Locked<[String: String]> = Locked([:])
 
-    init(_ store: DataStore, logger: Logger) { (file, pool, self.logger) = (store.revocationFile, store.pool, logger) }
+    private static var interval: Duration { .seconds(10) }
+
+    init(_ store: DataStore, logger: Logger) {
+        file = store.revocationFile
+        pool = store.pool
+        masterKey = store.masterKey.key
+        self.logger = logger
+    }
+
+    /// Whether the backup folder does not respond.
+    var isStalled: Bool { revocations.isOverdue || backups.isOverdue }
+    /// Whether the last attempt to read or write that folder has failed.
+    var hasFailed: Bool { lastComplaints.withLock { !$0.isEmpty } }
 
     /// A failure is no reason not to start: the upgrade itself loses nothing.
-    static func backUpBeforeUpgrade(_ directory: DataDirectory, logger: Logger) {
-        do {
-            guard let file = try BackupSchedule(of: directory).runBeforeUpgrade() else { return }
-            logger.notice("backed up the data before its upgrade", metadata: ["file": "\(file)"])
-        } catch {
-            logger.warning("cannot back up the data before its upgrade", metadata: ["reason": "\(error)"])
+    static func backUpBeforeUpgrade(_ directory: DataDirectory, _ write: @escaping Writer, logger: Logger) async {
+        guard BackupSchedule.isUpgrade(directory) else { return }
+        let megabytes = (FileStamp(of: directory.databaseFile)?.size ?? 0) / 1_000_000
+        let isDone = await Worker("kmsd upgrade", overdue: .zero).run(atMost: .seconds(min(10 + megabytes / 20, 60))) {
+            do {
+                try write(nil) { logger.warning("\($0)") }
+                logger.notice(
+                    "backed up the data before its upgrade", metadata: ["folder": "\(directory.backups.path)"])
+            } catch {
+                logger.warning("cannot back up the data before its upgrade", metadata: ["reason": "\(error)"])
+            }
         }
+        if !isDone { logger.warning("the upgrade does not wait any longer for \(directory.backups.path)") }
     }
 
     /// Returns when the revocations are beside the backups. Neither a failure nor a slow disk may keep one from taking effect.
     func copyRevocations() async {
-        await wait(atMost: .seconds(2), on: revocationQueue) { [self] in
-            attempt("cannot copy the revocations to the backups") { try file.update(from: pool) }
+        guard !revocations.isBusy(for: .seconds(2)) else { return }
+        await revocations.run(atMost: .seconds(2)) { [self] in
+            attempt("cannot copy the revocations to the backups") {
+                // A cache can answer for a file, and less often for a listing.
+                _ = try BackupFolder.files(in: Path.parent(of: file.path))
+                try file.update(from: pool)
+            }
         }
     }
 
-    func run(in directory: DataDirectory) async {
-        let state = Locked((schedule: BackupSchedule(of: directory), pause: BackupSchedule.pause(after: .zero)))
-        while (try? await Task.sleep(for: state.withLock { $0.pause })) != nil {
+    /// Also repeats the revocations that only the file has, as after a start at which its disk did not respond.
+    func watchRevocations(of core: KMSCore) async {
+        while (try? await Task.sleep(for: Self.interval)) != nil {
             await copyRevocations()
-            await wait(on: backupQueue) { [self] in
-                var schedule = state.withLock { $0.schedule }
-                var written: String?
-                let start = ContinuousClock.now
-                let isDone = attempt("the backup has failed") {
+            attempt("the backup folder does not respond") {
+                if isStalled { throw StartError("repair or unmount the disk of \(core.directory.backups.path)") }
+            }
+            let entries = file.unapplied.withLock { $0 }
+            guard !entries.isEmpty, let changes = try? await core.replay(entries) else { continue }
+            file.unapplied.withLock { $0 = [] }
+            for change in changes { logger.notice("\(DataStore.replayNotice(change))") }
+        }
+    }
+
+    func run(in directory: DataDirectory, _ write: @escaping Writer) async {
+        let state = Locked(State(schedule: BackupSchedule(of: directory, masterKey: masterKey)))
+        while (try? await Task.sleep(for: Self.interval)) != nil {
+            await backups.run { [self] in
+                var current = state.withLock { $0 }
+                attempt("cannot read the backups") {
                     try FileLimit.requireSpareDescriptors()
-                    written = try schedule.run {
-                        logger.warning("deleted a backup to free up space", metadata: ["file": "\($0)"])
-                    }
+                    if try current.schedule.isDue() { current.isDue = true }
                 }
-                if let written { logger.info("backed up", metadata: ["file": "\(written)"]) }
-                let pause = BackupSchedule.pause(after: .now - start, hasFailed: !isDone)
-                state.withLock { $0 = (schedule, pause) }
+                if current.isDue, current.next <= .now {
+                    let start = ContinuousClock.now
+                    current.isDue = !attempt("the backup has failed") {
+                        try write(masterKey) { [logger] in logger.error("\($0)") }
+                    }
+                    if !current.isDue { logger.info("backed up", metadata: ["folder": "\(directory.backups.path)"]) }
+                    current.next = .now + BackupSchedule.pause(after: .now - start, hasFailed: current.isDue)
+                }
+                state.withLock { [current] in $0 = current }
             }
         }
+    }
+
+    private struct State {
+        var schedule: BackupSchedule
+        /// It stays true until a backup has succeeded.
+        var isDue: Bool = false
+        var next: ContinuousClock.Instant = .now
     }
 
     /// Logs each cause of a failure once.
@@ -67,17 +116,37 @@ final class BackupWatch: Sendable {
         if let reason, reason != before { logger.error("\(failure)", metadata: ["reason": "\(reason)"]) }
         return reason == nil
     }
+}
+
+/// A thread whose work may never end.
+private final class Worker: Sendable {
+    private let queue: DispatchQueue
+    private let overdue: Duration
+    private let start: Locked<ContinuousClock.Instant?> = Locked(nil)
+
+    init(_ label: String, overdue: Duration) {
+        queue = DispatchQueue(label: label)
+        self.overdue = overdue
+    }
+
+    var isOverdue: Bool { isBusy(for: overdue) }
+
+    func isBusy(for duration: Duration) -> Bool { start.withLock { $0 }.map { .now - $0 > duration } ?? false }
 
     /// The work goes on after the limit, or after a cancellation.
-    private func wait(
-        atMost limit: DispatchTimeInterval = .never, on queue: DispatchQueue, _ work: @escaping @Sendable () -> Void
-    ) async {
-        let (ended, end) = AsyncStream<Never>.makeStream()
-        queue.async {
+    ///
+    /// - Returns: whether it has ended.
+    @discardableResult
+    func run(atMost limit: DispatchTimeInterval = .never, _ work: @escaping @Sendable () -> Void) async -> Bool {
+        let (ended, end) = AsyncStream<Void>.makeStream()
+        queue.async { [start] in
+            start.withLock { $0 = .now }
             work()
-            end.finish()
+            start.withLock { $0 = nil }
+            end.yield()
         }
         if limit != .never { DispatchQueue.global().asyncAfter(deadline: .now() + limit) { end.finish() } }
-        for await _ in ended {}
+        for await _ in ended { return true }
+        return false
     }
 }

@@ -76,6 +76,20 @@ package struct AuditChain: Sendable {
         try AuditStore.makeHead(head, in: db)
     }
 
+    /// Lets the log go on after its head or its link was damaged. Records beyond an intact head were never part of it.
+    func repairBorders(in db: Database) throws {
+        let link = try AuditStore.link(in: db)
+        if let link, !isAuthentic(link) { try AuditStore.setLink(sealed(link), in: db) }
+        let stored = try AuditStore.head(in: db)
+        if let stored, isAuthentic(stored) { return try AuditStore.remove(after: stored.count, in: db) }
+        let last = try AuditStore.last(in: db).map { AuditLink.Mark(sequence: $0.sequence, chain: $0.chain) }
+        let end = last ?? link?.removed ?? AuditLink.Mark()
+        var head = AuditHead(count: end.sequence, chain: end.chain, mac: [])
+        head.mac = code(head)
+        try db.execute(sql: "DELETE FROM audit_head")
+        try AuditStore.makeHead(head, in: db)
+    }
+
     package func isAuthentic(_ head: AuditHead) -> Bool { Secret(code(head)).equals(Secret(head.mac)) }
 
     /// Whether an entry continues the chain after the value `previous`.

@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
+internal import Dispatch
 internal import Glibc
 package import KMSModel
 internal import KMSSupport
 
-/// The folder of the backups that kmsd names itself.
+/// The folder of the backups that kmsd names itself. Its disk may hang.
 package struct BackupFolder: Sendable {
     package let path: String
     private let directory: DataDirectory
+
+    private static var timeoutSeconds: Int { 3 }
 
     init(of directory: DataDirectory) {
         self.directory = directory
@@ -17,20 +20,36 @@ package struct BackupFolder: Sendable {
 
     package func file(at time: Timestamp) -> String { "\(path)/kmsd-\(time)" }
 
+    /// Accesses the folder for work that must go on without it. After the timeout, `body` continues on its own thread.
+    package func withTimeout<Value: Sendable>(_ body: @escaping @Sendable () throws -> Value) throws -> Value {
+        let outcome = Locked<Result<Value, any Error>?>(nil)
+        let done = DispatchSemaphore(value: 0)
+        DispatchQueue(label: "kmsd backup folder").async {
+            let result = Result(catching: body)
+            outcome.withLock { $0 = result }
+            done.signal()
+        }
+        let isLate = done.wait(timeout: .now() + .seconds(Self.timeoutSeconds)) == .timedOut
+        guard !isLate, let result = outcome.withLock({ $0 }) else {
+            throw StartError("\(path) does not respond; repair or unmount its disk", .unavailable)
+        }
+        return try result.get()
+    }
+
     /// The backups in a folder, with the names that this release and the earlier ones give them.
     package static func files(in folder: String) throws(StartError) -> [String] {
         let weekdays: [Substring] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"]
         do throws(GivenFile.Failure) {
             return try GivenFile.names(inFolder: folder)
                 .filter { $0.hasPrefix("kmsd-") && (time(inName: $0) != nil || weekdays.contains($0.dropFirst(5))) }
-                .map { "\(folder)/\($0)" }
+                .sorted().map { "\(folder)/\($0)" }
         } catch {
             guard error.code == ENOENT else { throw StartError(cannot: "list \(folder)", error.code) }
             return []
         }
     }
 
-    /// When a backup began.
+    /// What the clock said when a backup began.
     package static func time(inName path: String) -> Timestamp? {
         path.split(separator: "/").last.flatMap { Timestamp(String($0.dropFirst(5))) }
     }

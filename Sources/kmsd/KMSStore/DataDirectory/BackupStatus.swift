@@ -1,69 +1,84 @@
 // SPDX-License-Identifier: Apache-2.0
+internal import FoundationEssentials
+package import GRDB
 internal import Glibc
-package import KMSModel
 internal import KMSSupport
 
-/// The outcome of the backups, which the server reports as metrics and to its clients.
+/// What is known of the backups, so that no request has to ask their disk. No backup has this file.
 ///
-/// The server creates the file, and a backup overwrites it in place. That works on a full disk, keeps the owner, and leaves
-/// the directory of an older kmsd unchanged. Its first line has a fixed length, and the last backup's path follows.
-package struct BackupStatus {
-    /// When the newest backup began, in Unix time; 0 if there is none.
-    package private(set) var lastSuccess: Int64 = 0
-    package private(set) var hasFailed = false
-    package private(set) var file: String = ""
+/// The server and the commands overwrite it in place, which works on a full disk and keeps the owner.
+package struct BackupStatus: Codable, Equatable, Sendable {
+    /// A tested backup that would survive the data's disk.
+    package struct Copy: Codable, Equatable, Sendable {
+        package let content: BackupContent
+        /// When the backup began, and when the copy was last tested, in Unix time.
+        package let time: Int64
+        package let testedAt: Int64
 
-    private static var length: Int { 32 }
+        package init(_ content: BackupContent, time: Int64, testedAt: Int64) {
+            self.content = content
+            self.time = time
+            self.testedAt = testedAt
+        }
+    }
+
+    /// When the newest accepted backup began, in Unix time; 0 if there is none.
+    package var lastSuccess: Int64 = 0
+    package var hasFailed: Bool = false
+    /// Whether the check of the latest backup has found damage.
+    package var isDamaged: Bool = false
+    package var copy: Copy?
+    package var hasCopyFailed: Bool = false
+    /// The first few backups that the live data does not continue.
+    package var unrelatedFiles: [String] = []
+    /// The first few backups and replaced data directories that an earlier master key opens.
+    package var oldKeyFiles: [String] = []
+
+    package static var maxFiles: Int { 5 }
+    private static var blockSize: Int { 4_096 }
+
+    /// The copy, unless the data was put back or its master key was replaced since.
+    package func copy(continuedBy db: Database) throws -> Copy? {
+        guard let copy, try copy.content.masterKeyID == DataStore.masterKeyID(in: db) else { return nil }
+        return try copy.content.relation(to: db) == .diverged ? nil : copy
+    }
 
     static func path(in directory: DataDirectory) -> String { directory.path + "/backup.status" }
 
-    package static func create(in directory: DataDirectory) {
-        // If this fails, only the backups in kmsd's own folder are reported.
-        try? directory.write(Secret(BackupStatus().line), to: path(in: directory), mode: 0o600)
-    }
-
-    /// Only a file that still exists counts as a backup.
+    /// A missing or unreadable file proves nothing.
     package static func current(in directory: DataDirectory) -> BackupStatus {
-        var status = withFile(in: directory, O_RDONLY) { status, _ in status } ?? BackupStatus()
-        var found = ((try? BackupFolder.files(in: directory.backups.path)) ?? []).compactMap { file in
-            BackupFolder.time(inName: file).map { ($0.seconds, file) }
+        let descriptor = open(path(in: directory), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)
+        guard let lock = FileLock(descriptor: descriptor) else { return BackupStatus() }
+        _ = lock.take(waiting: true, isShared: true)
+        return lock.holding { read(descriptor) }
+    }
+
+    /// - Throws: `StartError` if the change cannot be stored. The file then claims nothing.
+    package static func update(in directory: DataDirectory, _ change: (inout BackupStatus) -> Void) throws {
+        let descriptor = FileOwner.open(path(in: directory), O_RDWR | O_NOFOLLOW | O_NONBLOCK)
+        guard let lock = FileLock(descriptor: descriptor) else {
+            throw StartError(cannot: "write \(path(in: directory))", errno)
         }
-        if access(status.file, F_OK) == 0 || errno != ENOENT { found.append((status.lastSuccess, status.file)) }
-        // A time in the future would vouch for keys that the backup lacks.
-        let now = Timestamp.now.seconds
-        (status.lastSuccess, status.file) = found.filter { $0.0 <= now }.max(by: <) ?? (0, "")
-        return status
-    }
-
-    /// - Parameter success: nil if the backup failed.
-    package static func record(_ success: (start: Timestamp, file: String)?, in directory: DataDirectory) {
-        _ = withFile(in: directory, O_RDWR) { old, descriptor -> Bool in
-            let new = BackupStatus(
-                lastSuccess: success?.start.seconds ?? old.lastSuccess, hasFailed: success == nil,
-                file: success?.file ?? old.file)
-            let bytes = (new.line + new.file).utf8
-            return writeAll(bytes, to: descriptor) && ftruncate(descriptor, bytes.count) == 0
+        _ = lock.take(waiting: true)
+        defer { lock.release() }
+        let old = read(descriptor)
+        var new = old
+        change(&new)
+        guard new != old || lseek(descriptor, 0, SEEK_END) < blockSize else { return }
+        var bytes = Array(try JSONEncoder().encode(new))
+        bytes += repeatElement(UInt8(ascii: " "), count: blockSize - bytes.count % blockSize)
+        guard lseek(descriptor, 0, SEEK_SET) == 0, writeAll(bytes, to: descriptor),
+            ftruncate(descriptor, bytes.count) == 0, fsync(descriptor) == 0
+        else {
+            let failure = StartError(cannot: "write \(path(in: directory))", errno)
+            ftruncate(descriptor, 0)
+            throw failure
         }
     }
 
-    private var line: String {
-        let text = "\(lastSuccess) \(hasFailed ? "failed" : "ok")"
-        return text + String(repeating: " ", count: Self.length - text.utf8.count - 1) + "\n"
-    }
-
-    /// Returns nil unless the file has exactly our format.
-    private static func withFile<Value>(
-        in directory: DataDirectory, _ mode: CInt, _ body: (BackupStatus, CInt) -> Value
-    ) -> Value? {
-        let descriptor = open(path(in: directory), mode | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)
-        guard descriptor >= 0 else { return nil }
-        defer { close(descriptor) }
-        var bytes = [UInt8](repeating: 0, count: length + Int(PATH_MAX))
-        guard case let count = pread(descriptor, &bytes, bytes.count, 0), count >= length else { return nil }
-        let text = String(decoding: bytes.prefix(length), as: UTF8.self)
-        let file = String(decoding: bytes[length..<count], as: UTF8.self)
-        guard let time = Int64(text.prefix(while: { $0 != " " })) else { return nil }
-        let candidates = [false, true].map { BackupStatus(lastSuccess: time, hasFailed: $0, file: file) }
-        return candidates.first { $0.line == text }.map { body($0, descriptor) }
+    private static func read(_ descriptor: CInt) -> BackupStatus {
+        var bytes = [UInt8](repeating: 0, count: 16 * blockSize)
+        let count = max(pread(descriptor, &bytes, bytes.count, 0), 0)
+        return (try? JSONDecoder().decode(BackupStatus.self, from: Data(bytes.prefix(count)))) ?? BackupStatus()
     }
 }

@@ -30,20 +30,39 @@ extension DataDirectory {
         try? FileCheck.sync(Path.parent(of: place))
     }
 
+    /// The data directories that restores have moved aside.
+    package var replaced: [DataDirectory] {
+        let parent = Path.parent(of: absolutePath)
+        return ((try? GivenFile.names(inFolder: parent)) ?? []).sorted()
+            .map { DataDirectory(parent == "/" ? "/" + $0 : parent + "/" + $0) }
+            .filter { $0.successor?.path == absolutePath }
+    }
+
+    /// The directory that has replaced this one.
+    var successor: DataDirectory? {
+        absolutePath.wholeMatch(of: /(.+)-before(?:-\d+)?/).map { DataDirectory(String($0.1)) }
+    }
+
     /// A saved copy of the master key must not be lost with kmsd's files, nor be copied with its backups.
     package func refuseOwnFolder(_ folder: String, for copy: String) throws(StartError) {
+        guard let given = FileIdentity(of: folder) else { return }
         let own = [
-            ("data directory", path), ("folder of kmsd's own key", KeyFolder(of: self).path),
-            ("folder of the backups", backups.path),
+            ("data directory", FileIdentity(of: path)),
+            ("folder of kmsd's own key", FileIdentity(of: KeyFolder(of: self).path)),
+            ("folder of the backups", try? backups.withTimeout { FileIdentity(of: backups.path) }),
         ]
-        guard let given = FileIdentity(of: folder), let (name, _) = own.first(where: { FileIdentity(of: $1) == given })
-        else { return }
+        guard let (name, _) = own.first(where: { $1 == given }) else { return }
         throw StartError(
             "\(copy) is in the \(name); keep your copy of the master key elsewhere, and specify that", .usage)
     }
 
-    /// Whether a file would survive the loss of the data's disk.
-    package func isSurvived(by file: String) -> Bool {
-        Mount(of: file)?.isTemporary == false && !DiskSpace.isShared(databaseFile, file)
+    /// The master key must last as long as the data.
+    package func requireLasting(keyFolder folder: String) throws(StartError) {
+        guard let key = Mount(of: folder), let data = Mount(of: path) ?? Mount(of: Path.parent(of: path)),
+            key.lifetime < data.lifetime
+        else { return }
+        throw StartError(
+            "\(folder) would not last as long as the data, and every key would be lost with the master key; "
+                + "mount a named volume or a disk there", .cannotCreate)
     }
 }

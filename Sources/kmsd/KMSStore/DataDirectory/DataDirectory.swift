@@ -2,12 +2,13 @@ internal import FoundationEssentials
 internal import Glibc
 package import KMSSupport
 
-/// The directory that holds a kmsd's database, the CA certificate for clients, and a link to the master key.
+/// The directory that holds a kmsd's database, and the CA certificate for clients.
 package struct DataDirectory: Sendable {
     package let path: String
 
     package init(_ path: String) { self.path = path.count > 1 && path.hasSuffix("/") ? String(path.dropLast()) : path }
 
+    /// Where earlier releases have kept the master key, or a link to it.
     package var masterKeyFile: String { path + "/master.key" }
     package var databaseFile: String { path + "/kmsd.sqlite" }
     package var authorityFile: String { path + "/ca.pem" }
@@ -48,8 +49,12 @@ package struct DataDirectory: Sendable {
     var owner: FileOwner? { FileOwner(of: path) ?? FileOwner(of: Path.parent(of: path)) }
 
     /// Writes a secret file that is whole or absent, also after a power cut, for the owner of the directory.
-    package func writeAtomically(_ content: Secret, to file: String, overwrites: Bool) throws(StartError) {
-        guard var new = AtomicFile(file, temporarySuffix: ".unfinished-", mode: 0o600) else {
+    ///
+    /// - Parameter tag: keeps concurrent writers apart.
+    package func writeAtomically(_ content: Secret, to file: String, overwrites: Bool, tag: String = "")
+        throws(StartError)
+    {
+        guard var new = AtomicFile(file, temporarySuffix: ".unfinished-" + tag, mode: 0o600) else {
             throw StartError(cannot: "write \(file)", errno, otherwise: .cannotCreate)
         }
         let descriptor = new.descriptor

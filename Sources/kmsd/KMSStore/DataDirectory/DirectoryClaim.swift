@@ -89,10 +89,10 @@ package struct DirectoryClaim {
 
     /// The files that a command writes before the master key. A key file is never removed: it may be the only copy.
     private var ownFiles: [String] {
-        ["", "-wal", "-shm", "-journal"].map { directory.databaseFile + $0 } + [directory.authorityFile]
+        ["", "-wal", "-shm", "-journal", "-rebuilt"].map { directory.databaseFile + $0 } + [directory.authorityFile]
             + AuditJournal.paths(in: directory.path) + [
                 RetentionFile(in: directory).path, BackupStatus.path(in: directory), BackupKey.path(in: directory),
-            ] + [directory.masterKeyFile, directory.masterKeyFile + ".link"].filter { Path.link(at: $0) != nil }
+            ]
     }
 
     /// Removes what an interrupted restore wrote.

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
+package import GRDB
 internal import Glibc
 package import KMSSupport
 
 /// The folder with the master key, which is outside the data directory so that a copy of that opens nothing.
-/// `DIR/master.key` is a symbolic link into it. No key in it is ever overwritten by another KMS's.
+/// A database finds its key here by the key's ID. No key in it is ever overwritten by another KMS's.
 package struct KeyFolder {
     package let path: String
     private let directory: DataDirectory
@@ -15,22 +16,60 @@ package struct KeyFolder {
 
     package var defaultFile: String { path + "/master.key" }
 
-    /// Stores a key file, unless the folder has the same one.
+    // MARK: Finding
+
+    /// The files that may have the key. An earlier release's `master.key` in the data directory comes first.
+    /// A rotation's new key stands for the file that it will replace.
+    package var files: [String] {
+        let inData = directory.masterKeyFile
+        let earlier = [inData, inData + ".new"].contains(where: Path.isTaken) ? [Path.target(of: inData)] : []
+        return earlier + storedFiles + (directory.successor.map { KeyFolder(of: $0).storedFiles } ?? [])
+    }
+
+    private var storedFiles: [String] {
+        let names = ((try? GivenFile.names(inFolder: path)) ?? []).compactMap { name in
+            name.wholeMatch(of: /(master(?:-\d+)?\.key)(?:\.new-.*)?/).map { String($0.1) }
+        }
+        return Set(names).sorted { ($0.count, $0) < ($1.count, $1) }.map { "\(path)/\($0)" }
+    }
+
+    /// Whether a path leads to one of those files.
+    package func has(_ file: String) -> Bool {
+        FileIdentity(of: file).map(files.map(FileIdentity.init).contains) ?? false
+    }
+
+    package static func id(ofFile file: String) -> String? { (try? MasterKeyFile.read(file))?.id }
+
+    /// The file with a database's key. Otherwise the one that most likely should have it, whose error is the useful one.
+    package func file(for db: Database) throws -> String {
+        let id = try DataStore.masterKeyID(in: db)
+        let files = files
+        if let id, let found = files.first(where: { Self.id(ofFile: $0) == id }) { return found }
+        if let replacement = try KeyReplacement.latest(in: db),
+            let pending = files.first(where: { Path.isTaken(replacement.newFile(for: $0)) })
+        {
+            return pending
+        }
+        return files.first ?? defaultFile
+    }
+
+    // MARK: Storing
+
+    /// Stores a key file. Another form of the same key, such as one with another passphrase, is set aside.
     ///
     /// - Returns: its path.
-    package func store(_ text: Secret) throws(StartError) -> String {
-        let file = try place(for: text)
+    package func store(_ text: Secret) throws -> String {
+        let file = try storedFiles.first { (try? MasterKeyFile.content($0))?.equals(text) == true } ?? freeName()
         if !Path.isTaken(file) { try directory.writeAtomically(text, to: file, overwrites: false) }
+        try setAsideOtherForms(of: file)
         return file
     }
 
-    /// The file that has this content, or else a free name.
-    package func place(for text: Secret?) throws(StartError) -> String {
+    package func freeName() throws(StartError) -> String {
         try directory.makeSibling(path)
-        try refuseTemporary()
+        try directory.requireLasting(keyFolder: path)
         var (file, number) = (defaultFile, 1)
         while Path.isTaken(file) {
-            if let text, (try? MasterKeyFile.content(file))?.equals(text) == true { return file }
             number += 1
             file = "\(path)/master-\(number).key"
         }
@@ -39,44 +78,64 @@ package struct KeyFolder {
         return file
     }
 
-    /// The key must last as long as the data.
-    private func refuseTemporary() throws(StartError) {
-        let data = Mount(of: directory.path) ?? Mount(of: Path.parent(of: directory.path))
-        guard Mount(of: path)?.isTemporary == true, data?.isTemporary == false else { return }
-        throw StartError(
-            "\(path) would not last as long as the data, and every key would be lost with the master key; "
-                + "mount a named volume or a disk there", .cannotCreate)
-    }
-
-    /// Makes `master.key` of a directory a link to a key file, in one step.
-    package static func link(_ directory: DataDirectory, to file: String) throws(StartError) {
-        let new = directory.masterKeyFile + ".link"
-        unlink(new)
-        guard symlink(file, new) == 0, directory.owner?.take(link: new) ?? true,
-            rename(new, directory.masterKeyFile) == 0
-        else {
-            throw StartError(cannot: "write \(directory.masterKeyFile)", errno, otherwise: .cannotCreate)
+    /// An ID must find one file. After the next rotation, `RetiredKeys` encrypts the others.
+    private func setAsideOtherForms(of file: String) throws(StartError) {
+        guard let id = Self.id(ofFile: file) else { return }
+        for other in storedFiles where FileIdentity(of: other) != FileIdentity(of: file) && Self.id(ofFile: other) == id
+        {
+            guard rename(other, "\(other).old-\(newID().suffix(12))") == 0 else {
+                throw StartError(cannot: "rename \(other)", errno)
+            }
         }
-        try FileCheck.sync(directory.path)
     }
 
-    /// Moves the key that an earlier release kept in the data directory. A copy of that directory may be the operator's
-    /// only backup, so only the key moves whose saved copy has passed the test.
+    // MARK: Emptying the data directory
+
+    /// Removes the key, or the link to it, that an earlier release has kept in a data directory. Some copying tools follow
+    /// links. The key is always on the disk here first, so the next call finishes an interrupted one.
     ///
-    /// The key is on the disk in both places before the link replaces it, so the next call finishes an interrupted one.
-    package func takeKeyOfDataDirectory(tested key: MasterKey, tell: (String) -> Void) {
+    /// - Parameter isTested: whether a saved copy of the key has passed the test. Until then, a copy of the directory may
+    ///   be the operator's only backup, so the key itself stays.
+    /// - Returns: the key's file, if it has moved.
+    @discardableResult
+    package func takeKey(from data: DataDirectory, isTested: Bool, tell: (String) -> Void) -> String? {
+        let entry = data.masterKeyFile
         do {
-            guard Path.link(at: directory.masterKeyFile) == nil,
-                try MasterKeyFile.read(directory.masterKeyFile)?.id == key.id(in: ProcessContext.get()),
-                let text = try MasterKeyFile.content(directory.masterKeyFile)
-            else { return }
-            let file = try store(text)
-            try Self.link(directory, to: file)
+            var moved: String?
+            if Path.link(at: entry) != nil {
+                try keepTarget(ofLink: entry, isLive: data.path == directory.path)
+            } else {
+                guard isTested, let text = try MasterKeyFile.content(entry) else { return nil }
+                moved = try store(text)
+            }
+            guard unlink(entry) == 0 else { throw StartError(cannot: "remove \(entry)", errno) }
+            try FileCheck.sync(data.path)
+            let place = moved.map { "moved the master key to \($0)" } ?? "removed the link \(entry)"
             tell(
-                "moved the master key to \(file). Earlier copies of the data directory still have it, "
-                    + "so replace it with: kmsd rotate-master-key --copy-to DIR")
+                "\(place). If earlier copies of the data directory have the key, replace it with: "
+                    + "kmsd rotate-master-key --copy-to DIR")
+            return moved
         } catch {
-            tell("the master key stays in the data directory: \(error)")
+            tell("\(entry) stays in the data directory: \(error)")
+            return nil
         }
+    }
+
+    /// A key that is elsewhere gets its link in this folder.
+    private func keepTarget(ofLink link: String, isLive: Bool) throws(StartError) {
+        let target = Path.target(of: link)
+        let isKnown =
+            storedFiles.contains { Path.resolved($0) == Path.resolved(target) && Path.isTaken($0) }
+            || Path.parent(of: target) == path
+        if !isKnown {
+            let file = try freeName()
+            // Only the first step is resolved, because the operator may redirect the further ones.
+            let next = Path.link(at: link) ?? target
+            let place = next.hasPrefix("/") ? next : "\(DataDirectory(Path.parent(of: link)).absolutePath)/\(next)"
+            guard symlink(place, file) == 0, directory.owner?.take(link: file) ?? true
+            else { throw StartError(cannot: "write \(file)", errno, otherwise: .cannotCreate) }
+            try FileCheck.sync(path)
+        }
+        if isLive { try setAsideOtherForms(of: target) }
     }
 }

@@ -12,13 +12,16 @@ package enum MasterKeyFile {
     ///
     /// - Throws: `StartError` when it cannot be read, others can read it, or it holds no key.
     package static func read(_ file: String) throws -> MasterKeyFile? {
-        guard let content = try content(file) else { return nil }
+        try content(file).map { try MasterKeyFile($0, of: file) }
+    }
+
+    package init(_ content: Secret, of file: String) throws {
         guard !content.withBytes({ $0.starts(with: RetiredKeys.prefix.utf8) }) else {
             throw StartError(
                 "\(file) is an old master key, encrypted under a later one; specify the latest master key, and "
                     + "kmsd restore finds this file beside it", .data)
         }
-        guard let key = try parse(content) else {
+        guard let key = try Self.parse(content) else {
             if let problem = SecretText.problem(content), problem == .notUTF8(hasNUL: true) {
                 throw StartError("\(file) is not a master key as kmsd writes it: it \(problem.reason)", .data)
             }
@@ -26,7 +29,7 @@ package enum MasterKeyFile {
                 "\(file) is not a master key, or is damaged: expected 64 hexadecimal digits, or a line beginning "
                     + "scrypt$; specify the right file, or restore the master key from a copy", .data)
         }
-        return key
+        self = key
     }
 
     private static func parse(_ content: Secret) throws -> MasterKeyFile? {
@@ -57,10 +60,9 @@ package enum MasterKeyFile {
         let failure = stat(file, &status) == 0 ? 0 : errno
         if failure == ENOENT || failure == ENAMETOOLONG { return nil }
         let target = Path.link(at: file) == nil ? file : Path.target(of: file)
-        if failure == EACCES, target != file {
+        if failure == EACCES {
             throw StartError(
-                "\(file) is a link to the master key \(target), which this user cannot reach; run this as the key's owner, "
-                    + "or, if you have moved the data directory, replace the link with a copy of the key", .permission)
+                "this user cannot reach the master key \(target); run this as the key's owner", .permission)
         }
         try FileCheck.check(
             failure == 0 && access(file, R_OK) != 0 ? target : file, .secret, remedy: "chmod 600 \(file)",
@@ -68,7 +70,7 @@ package enum MasterKeyFile {
         return try SecretFile.content(file, what: "master key")
     }
 
-    var id: String {
+    package var id: String {
         switch self {
         case .plain(_, let id): id
         case .wrapped(let wrapped): wrapped.id

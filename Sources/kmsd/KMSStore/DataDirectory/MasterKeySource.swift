@@ -5,8 +5,10 @@ internal import OpenSSLCrypto
 
 /// Where the operator keeps the master key.
 package struct MasterKeySource: Sendable {
-    /// Another file than `master.key` in the data directory.
+    /// Another file than kmsd's own.
     package var file: String?
+    /// The content of that file if it is a pipe, which can be read only once.
+    package private(set) var piped: Secret?
     /// 64 hexadecimal digits that came in a variable.
     package var variable: Secret?
     /// The name of that variable, for messages.
@@ -23,6 +25,21 @@ package struct MasterKeySource: Sendable {
         self.file = file
         self.variable = variable
         self.passphrases = passphrases
+    }
+
+    /// Lets a command that only reads the key take it from a pipe.
+    package func readingPipe() throws(StartError) -> MasterKeySource {
+        var status = stat()
+        guard let file, stat(file, &status) == 0, status.st_mode & S_IFMT == S_IFIFO else { return self }
+        var source = self
+        source.piped = try SecretFile.content(file, what: "master key")
+        return source
+    }
+
+    /// Nil if the file does not exist.
+    package func content(of file: String) throws(StartError) -> Secret? {
+        guard let piped, file == self.file else { return try MasterKeyFile.content(file) }
+        return piped
     }
 
     /// Nil if the key is in a file.
@@ -84,7 +101,7 @@ package struct FoundMasterKey: Sendable {
 
 extension DataDirectory {
     /// Finds the master key that belongs to the database: in the file or the variable that the operator named, else in
-    /// the directory's own file.
+    /// the directory's `KeyFolder`.
     ///
     /// A rotation that was interrupted leaves two keys, of which the database knows one.
     package func masterKey(from source: MasterKeySource, in db: Database) throws -> FoundMasterKey {
@@ -95,8 +112,8 @@ extension DataDirectory {
             return found
         }
         var isForeign = false
-        let file = source.file ?? masterKeyFile
-        if let content = try MasterKeyFile.read(file) {
+        let file = try source.file ?? KeyFolder(of: self).file(for: db)
+        if let content = try source.content(of: file).map({ try MasterKeyFile($0, of: file) }) {
             if id == nil || content.id == id { return try content.unlock(file, source, context) }
             isForeign = true
         }
@@ -114,6 +131,9 @@ extension DataDirectory {
             return found
         }
         guard isForeign else {
+            if file == masterKeyFile, let own = KeyFolder(of: self).files.first, own != file {
+                throw StartError("\(file) does not exist; omit --master-key-file, so that \(own) is used", .noInput)
+            }
             throw StartError(
                 "\(Redaction.path(Path.target(of: file))) does not exist; restore the master key of this data directory, "
                     + "or specify it with --master-key-file or KMSD_MASTER_KEY; without it nothing can be read",
@@ -127,8 +147,8 @@ extension DataDirectory {
             "restore the correct key, or specify it with --master-key-file; a backup from before a rotation also "
             + "needs the master.key.old-* files, beside the key or the backup"
         if case .variable(let name) = place {
-            let isFileThere = access(masterKeyFile, F_OK) == 0
-            remedy = "set the correct key" + (isFileThere ? ", or unset \(name), so that \(masterKeyFile) is used" : "")
+            let own = KeyFolder(of: self).files.first(where: Path.isTaken)
+            remedy = "set the correct key" + (own.map { ", or unset \(name), so that \($0) is used" } ?? "")
         }
         return StartError("\(FoundMasterKey.name(place)) does not belong to this data directory or backup; \(remedy)")
     }
@@ -145,7 +165,10 @@ extension DataDirectory {
             tell("completed an interrupted rotation; keep a copy of the new master key \(file)")
             return FoundMasterKey(key: found.key, place: .file(file, isWrapped: isWrapped))
         case (.file(let file, _), _): try replacement?.discardUnused(for: file, in: self, currentKey: found.key)
-        case (.variable, _): try replacement?.discardUnused(for: masterKeyFile, in: self, currentKey: found.key)
+        case (.variable, _):
+            for file in KeyFolder(of: self).files {
+                try replacement?.discardUnused(for: file, in: self, currentKey: found.key)
+            }
         }
         if let notice = found.fallbackNotice { tell(notice) }
         return found

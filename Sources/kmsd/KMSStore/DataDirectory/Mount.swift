@@ -3,6 +3,13 @@ internal import KMSSupport
 
 /// The mount that a path is on.
 package struct Mount {
+    /// What takes its files along.
+    package enum Lifetime: Comparable { case boot, container, anonymousVolume, disk }
+
+    /// A file that only kmsd's container image has.
+    private static var imageMark: String { "/.kmsd-image" }
+
+    private let isImageRoot: Bool
     private let fileSystem: Substring
     /// The folder of the file system that is mounted.
     private let root: Substring
@@ -11,11 +18,11 @@ package struct Mount {
     package init?(of path: String) {
         guard let place = Path.resolved(path), let table = try? GivenFile(path: "/proc/self/mountinfo", limit: 1 << 26)
         else { return nil }
-        self.init(of: place, in: String(decoding: table.bytes, as: UTF8.self))
+        self.init(of: place, in: String(decoding: table.bytes, as: UTF8.self), isInImage: Path.isTaken(Self.imageMark))
     }
 
     /// - Parameter table: in the format of proc_pid_mountinfo(5).
-    package init?(of place: String, in table: String) {
+    package init?(of place: String, in table: String, isInImage: Bool = false) {
         var found: (length: Int, fields: [Substring])?
         for line in table.split(separator: "\n") {
             let fields = line.split(separator: " ")
@@ -28,14 +35,23 @@ package struct Mount {
             return nil
         }
         (fileSystem, root) = (type, fields[3])
+        isImageRoot = isInImage && fields[4] == "/"
     }
 
-    /// Whether a reboot or the removal of a container takes its files along.
-    package var isTemporary: Bool {
+    package var lifetime: Lifetime {
+        if ["tmpfs", "ramfs"].contains(fileSystem) { return .boot }
+        // With the vfs, btrfs or zfs driver, a container's own files look like any disk's.
+        let isLayer = ["overlay", "fuse.fuse-overlayfs"].contains(fileSystem) || isImageRoot
+        if isLayer { return .container }
         // Docker and Podman name an anonymous volume by 64 hexadecimal digits.
         let volume = root.split(separator: "/").suffix(2)
         let isAnonymous =
             volume.last == "_data" && volume.first.map { $0.count == 64 && $0.allSatisfy(\.isHexDigit) } == true
-        return isAnonymous || ["tmpfs", "ramfs", "overlay", "fuse.fuse-overlayfs"].contains(fileSystem)
+        return isAnonymous || root.contains("/kubernetes.io~empty-dir/") ? .anonymousVolume : .disk
+    }
+
+    /// Whether a file would survive the loss of the disk that has another one.
+    package static func file(_ file: String, survives other: String) -> Bool {
+        Mount(of: file)?.lifetime == .disk && !DiskSpace.isShared(other, file)
     }
 }

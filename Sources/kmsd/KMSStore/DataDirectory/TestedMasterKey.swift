@@ -13,19 +13,25 @@ package struct TestedMasterKey: Sendable {
 
     package init(in directory: DataDirectory) { self.directory = directory }
 
-    /// Follows the ID if a backup from another disk has passed.
-    private static var elsewhere: [UInt8] { Array(" elsewhere".utf8) }
+    package enum Standing {
+        case untested
+        /// The tested copy is not known to survive kmsd's disk.
+        case tested
+        case elsewhere
+    }
+
+    /// Follows the ID if the tested copy of the key is on another disk.
+    private static var elsewhere: String { "key-elsewhere" }
 
     /// An unreadable file proves nothing.
     private var content: [UInt8] { (try? GivenFile(path: path, limit: 256).bytes) ?? [] }
 
-    /// Whether the tested key is the one that the database is sealed under.
-    package func isCurrent(in db: Database) throws -> Bool {
-        guard let id = try SettingStore.value(.masterKeyID, in: db) else { return false }
-        return [id, id + Self.elsewhere].contains(content)
+    /// The standing of the key that the database is sealed under.
+    package func standing(in db: Database) throws -> Standing {
+        let words = String(decoding: content, as: UTF8.self).split(separator: " ").map(String.init)
+        guard let id = try DataStore.masterKeyID(in: db), words.first == id else { return .untested }
+        return words.contains(Self.elsewhere) ? .elsewhere : .tested
     }
-
-    package var hasBackupElsewhere: Bool { content.reversed().starts(with: Self.elsewhere.reversed()) }
 
     /// Since when the key is untested: its creation or restore wrote the backups' key, and `forget` emptied this file.
     package var lastChange: Timestamp {
@@ -36,10 +42,11 @@ package struct TestedMasterKey: Sendable {
         return Timestamp(seconds: times.max() ?? 0)
     }
 
-    /// - Parameter isElsewhere: the tested backup would survive the data's disk.
+    /// - Parameter isElsewhere: the tested copy would survive kmsd's disk. Another copy does not end that proof.
     package func record(id: String, isElsewhere: Bool) throws(StartError) {
-        let suffix = isElsewhere || hasBackupElsewhere ? Self.elsewhere : []
-        try directory.writeAtomically(Secret(Array(id.utf8) + suffix), to: path, overwrites: true)
+        let proven = "\(id) \(Self.elsewhere)"
+        guard content != Array(proven.utf8) else { return }
+        try directory.writeAtomically(Secret(isElsewhere ? proven : id), to: path, overwrites: true)
     }
 
     package func forget() throws(StartError) {

@@ -1,5 +1,6 @@
 package import GRDB
 internal import KMSModel
+internal import KMSSupport
 
 /// A data directory, opened to work with: the database and the keys in it.
 package struct DataStore: Sendable {
@@ -32,48 +33,88 @@ package struct DataStore: Sendable {
             return try StoreKeys.rowMACs(found.key, in: db)
         }
         let pool = try KMSDatabase.open(directory.databaseFile, rows: rows, tell: tell)
+        let isLive = role != .backup
+        var later: [Revocations.Entry] = []
+        if isLive { later = laterRevocations(of: directory, found, pool, tell) }
         let keys = try pool.write { db in
             let isUpgrade = try StoreKeys.upgrade(found.key, in: db)
             let keys = try StoreKeys.open(try engine(directory, found, in: db), in: db)
-            guard let head = try AuditStore.head(in: db), keys.chain.isAuthentic(head) else {
-                throw StartError(
-                    "the audit log in \(directory.databaseFile) was modified outside kmsd; run kmsd verify, and "
-                        + "restore a backup", .data)
-            }
-            if !isUpgrade, role != .backup { try rows.refuseEdits(in: db) }
+            if isLive { try refuseEdits(of: directory, keys, checksRows: !isUpgrade, in: db) }
             try keys.authenticateWrites(in: db)
-            guard role != .backup else { return keys }
-            try replay(RevocationFile(of: directory, keys.revocations), keys, in: db, tell)
+            guard isLive else { return keys }
+            let earlier = try RetiredKeys(of: directory).predecessors(of: found.key, in: [])
+            for change in try Replay(with: keys, earlierKeys: earlier, in: db).run(later) { tell(replayNotice(change)) }
             if isUpgrade, role == .primary { try keys.revocations.recordUpgrade(in: db) }
             return keys
         }
         try BackupKey(found.key).save(in: directory)
-        let (replacement, isTested) = try pool.read { db in
-            (try KeyReplacement.latest(in: db), try TestedMasterKey(in: directory).isCurrent(in: db))
-        }
-        found = try directory.settle(found, after: replacement, tell: tell)
-        RetiredKeys(of: directory).encryptLeftovers(under: found.key, tell: tell)
-        if isTested { KeyFolder(of: directory).takeKeyOfDataDirectory(tested: found.key, tell: tell) }
-        FormatMark(of: found, directory)?.set()
+        if isLive { found = try tidyKeyFiles(of: directory, found, source, pool, tell) }
         let store = DataStore(
-            pool: pool, masterKey: found, keys: keys, revocationFile: RevocationFile(of: directory, keys.revocations))
-        if role != .backup { store.copyRevocations(tell: tell) }
+            pool: pool, masterKey: found, keys: keys, revocationFile: RevocationFile(of: directory, keys))
+        if isLive { store.copyRevocations(tell: tell) }
         return store
     }
 
-    private static func replay(_ file: RevocationFile, _ keys: StoreKeys, in db: Database, _ tell: (String) -> Void)
+    package static func replayNotice(_ change: String) -> String {
+        "this data was older than a revocation, which was repeated: \(change)"
+    }
+
+    private static func refuseEdits(of directory: DataDirectory, _ keys: StoreKeys, checksRows: Bool, in db: Database)
         throws
     {
-        let lines: [String]
+        guard let head = try AuditStore.head(in: db), keys.chain.isAuthentic(head) else {
+            throw StartError(
+                "the audit log in \(directory.databaseFile) was modified outside kmsd; run kmsd verify, and "
+                    + "restore a backup", .data)
+        }
+        if checksRows { try keys.rows.refuseEdits(in: db) }
+    }
+
+    /// A failing backup disk must not stop the KMS. A server repeats the revocations once that disk responds.
+    private static func laterRevocations(
+        of directory: DataDirectory, _ found: FoundMasterKey, _ pool: DatabasePool, _ tell: (String) -> Void
+    ) -> [Revocations.Entry] {
         do {
-            lines = try file.lines()
+            let (keys, stored) = try pool.read { db in
+                (try StoreKeys.open(engine(directory, found, in: db), in: db), try Revocations.lines(in: db))
+            }
+            let file = RevocationFile(of: directory, keys)
+            return Set(try directory.backups.withTimeout(file.lines)).subtracting(stored).compactMap(
+                keys.revocations.entry)
         } catch {
-            // A failing backup disk must not stop the KMS.
-            return tell("\(error)")
+            tell("\(error)")
+            return []
         }
-        for change in try Replay(with: keys, in: db).run(lines.compactMap(keys.revocations.entry)) {
-            tell("this data was older than a revocation, which was repeated: \(change)")
+    }
+
+    /// Finishes an interrupted rotation, and leaves no master key where a copy of the data would have it.
+    private static func tidyKeyFiles(
+        of directory: DataDirectory, _ key: FoundMasterKey, _ source: MasterKeySource, _ pool: DatabasePool,
+        _ tell: (String) -> Void
+    ) throws -> FoundMasterKey {
+        let (replacement, standing) = try pool.read { db in
+            (try KeyReplacement.latest(in: db), try TestedMasterKey(in: directory).standing(in: db))
         }
+        var found = try directory.settle(key, after: replacement, tell: tell)
+        RetiredKeys(of: directory).encryptLeftovers(under: found.key, tell: tell)
+        let folder = KeyFolder(of: directory)
+        let id = try found.key.id(in: ProcessContext.get())
+        for data in [directory] + directory.replaced where found.fallback == nil {
+            // The next start would name the file again.
+            if source.file == data.masterKeyFile {
+                tell(
+                    "a copy of \(data.path) has the master key, as long as --master-key-file names \(data.masterKeyFile)"
+                )
+                continue
+            }
+            let isTested = standing != .untested && KeyFolder.id(ofFile: data.masterKeyFile) == id
+            guard let moved = folder.takeKey(from: data, isTested: isTested, tell: tell),
+                case .file(data.masterKeyFile, let isWrapped) = found.place
+            else { continue }
+            found.place = .file(moved, isWrapped: isWrapped)
+        }
+        FormatMark(of: found, directory)?.set()
+        return found
     }
 
     /// A command's change, with its revocations.
@@ -90,7 +131,7 @@ package struct DataStore: Sendable {
     /// After a failure, the database has the only record until the next attempt.
     private func copyRevocations(tell: (String) -> Void) {
         do {
-            try revocationFile.update(from: pool)
+            try DataDirectory(Path.parent(of: pool.path)).backups.withTimeout { try revocationFile.update(from: pool) }
         } catch {
             tell("the revocations were not copied to the backups: \(error)")
         }
@@ -121,7 +162,7 @@ package struct DataStore: Sendable {
     }
 
     /// Which master key the database is sealed under.
-    static func masterKeyID(in db: Database) throws -> String? {
+    package static func masterKeyID(in db: Database) throws -> String? {
         try SettingStore.value(.masterKeyID, in: db).map { String(decoding: $0, as: UTF8.self) }
     }
 

@@ -31,6 +31,13 @@ public final class RecordCache<Value: Sendable>: Sendable {
     /// The value if it is known already. Inlinable, because each signature calls it from another target.
     @inlinable public func cached(_ id: String) -> Value? { state.withLock { $0.values[id] } }
 
+    package func forgetAll() {
+        state.withLock { state in
+            state.values = [:]
+            state.generation &+= 1
+        }
+    }
+
     package func forget(_ id: String) {
         state.withLock { state in
             state.values[id] = nil

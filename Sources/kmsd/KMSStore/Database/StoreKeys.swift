@@ -74,9 +74,13 @@ package struct StoreKeys: Sendable {
     }
 
     /// Says whose database this is.
-    package static func writeCheck(_ masterKey: MasterKey, _ engine: CryptoEngine, in db: Database) throws {
+    private static func writeCheck(_ masterKey: MasterKey, _ engine: CryptoEngine, in db: Database) throws {
         try SettingStore.set(.masterKeyCheck, try engine.seal(text, as: .masterKeyCheck), in: db)
-        try SettingStore.set(.masterKeyID, Array(try masterKey.id(in: engine.context).utf8), in: db)
+        try writeIDs(of: masterKey, in: db)
+    }
+
+    package static func writeIDs(of masterKey: MasterKey, in db: Database) throws {
+        try SettingStore.set(.masterKeyID, Array(try masterKey.id(in: ProcessContext.get()).utf8), in: db)
         try SettingStore.set(.backupKeyID, try BackupKey(masterKey).id(), in: db)
     }
 

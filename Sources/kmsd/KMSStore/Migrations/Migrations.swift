@@ -34,6 +34,7 @@ package enum Migrations {
         migrator.registerMigration("20: authenticated backups") { _ in }
         migrator.registerMigration("21: authenticated rows and revocations", migrate: Migrations.rowMACs)
         migrator.registerMigration("22: CKA_IDs", migrate: Migrations.pkcs11IDs)
+        migrator.registerMigration("23: positions of objects in the audit log", migrate: Migrations.keyPositions)
         return migrator
     }
 

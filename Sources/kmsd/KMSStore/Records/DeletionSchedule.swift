@@ -62,7 +62,7 @@ package enum DeletionSchedule {
     }
 
     /// An SQL condition on a row of `sobject`: it has a secret value that is not deleted.
-    static var hasSecret: String { "(sealed_value IS NOT NULL AND \(date) IS NULL)" }
+    package static var hasSecret: String { "(sealed_value IS NOT NULL AND \(date) IS NULL)" }
 
     /// All scheduled deletions, the earliest first.
     package static func all(in db: Database) throws -> [Entry] {

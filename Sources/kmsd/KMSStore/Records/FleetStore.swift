@@ -2,7 +2,7 @@
 internal import FortanixAPI
 package import FoundationEssentials
 package import GRDB
-package import KMSModel
+internal import KMSModel
 
 /// The queries behind the table of who serves what, and the saved reports.
 package enum FleetStore {
@@ -74,24 +74,22 @@ package enum FleetStore {
         return groups
     }
 
-    /// The first key that was created at or after a time.
+    /// The keys that a backup with this `BackupContent.position` lacks, the oldest first.
     ///
     /// - Parameter groups: nil for all.
-    package static func oldestKey(
-        since time: Timestamp?, account: String, groups: [String]?, in db: Database
-    ) throws -> (name: String, createdAt: Int64)? {
+    package static func keys(
+        after position: Int64, limit: Int, account: String, groups: [String]?, in db: Database
+    ) throws -> [(id: String, name: String, createdAt: Int64)] {
         let sql = """
-            SELECT name, json_extract(attributes, '$.created_at') AS created FROM sobject INDEXED BY sobject_by_facts
-            WHERE acct_id = ?1 AND created >= ?2 AND obj_type NOT IN ('CERTIFICATE', 'OPAQUE') AND \(DeletionSchedule.hasSecret)
+            SELECT kid, name, json_extract(attributes, '$.created_at') FROM sobject INDEXED BY sobject_by_position
+            WHERE position > ?2 AND acct_id = ?1 AND obj_type NOT IN ('CERTIFICATE', 'OPAQUE') AND \(DeletionSchedule.hasSecret)
                 AND (?3 IS NULL OR group_id IN (SELECT value FROM json_each(?3)))
-            ORDER BY created LIMIT 1
+            ORDER BY position LIMIT ?4
             """
-        let arguments: StatementArguments = [
-            account, time?.description ?? "", try groups.map { try StoredJSON.text($0) },
-        ]
-        guard let row = try Row.fetchOne(db, sql: sql, arguments: arguments), let created = Timestamp(row[1] as String)
-        else { return nil }
-        return (row[0], created.seconds)
+        let arguments: StatementArguments = [account, position, try groups.map { try StoredJSON.text($0) }, limit]
+        return try Row.fetchAll(db, sql: sql, arguments: arguments).map { row in
+            (row[0], row[1], (row[2] as String?).flatMap { Timestamp($0) }?.seconds ?? 0)
+        }
     }
 
     /// The servers, the renewers, and the apps with these IDs.

@@ -25,8 +25,9 @@ package enum KeyStore {
         try checkName(record, in: db)
         try db.execute(
             sql: """
-                INSERT INTO sobject (kid, acct_id, group_id, name, obj_type, attributes, sealed_value, ends, pkcs11_id)
-                VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)
+                INSERT INTO sobject
+                    (kid, acct_id, group_id, name, obj_type, attributes, sealed_value, ends, pkcs11_id, position)
+                VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, (SELECT count + 1 FROM audit_head))
                 """,
             arguments: [
                 record.kid, record.object.acctID, record.object.groupID, record.object.name,

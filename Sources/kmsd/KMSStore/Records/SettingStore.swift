@@ -20,8 +20,8 @@ package enum SettingStore {
         case transientKey = "transient-key"
         /// Identifies the key that authenticates backups (`BackupKey`).
         case backupKeyID = "backup-key-id"
-        /// The times that restores have discarded (`BackupLineage`).
-        case restores = "restores"
+        /// What a restore has found, and gone on with (`AcceptedDamage`).
+        case acceptedDamage = "accepted-damage"
         /// In backups only: when and by which kmsd it was made.
         case backup = "backup"
         /// In backups only: the audit log's journal (`AuditJournal`).

@@ -41,7 +41,7 @@ extension Sobject {
         return object
     }
 
-    private var publicOperations: Set<KeyOperation> {
+    var publicOperations: Set<KeyOperation> {
         KeyRules.operations(objType, ellipticCurve, publicOnly: true).values
     }
 

@@ -4,6 +4,8 @@ internal import KMSModel
 
 /// Users, their memberships of accounts and their roles in groups.
 package enum UserStore {
+    static var lockedHash: String { "no password has this hash" }
+
     private static var selection: String {
         """
         SELECT user.*, member.acct_id, member.role, member.enabled, member.pending,

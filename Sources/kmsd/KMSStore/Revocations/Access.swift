@@ -33,7 +33,7 @@ package enum Access: Codable, Sendable {
         let credential: AppCredential?
         let certificateHash: Data?
         let secretHash: Data
-        let sealedSecret: Data
+        var sealedSecret: Data
         let previousHash: Data?
         let previousUntil: Timestamp?
         let votingKeyHash: Data?
@@ -51,19 +51,26 @@ package enum Access: Codable, Sendable {
     }
 
     package struct Key: Codable, Sendable {
-        let isEnabled: Bool
-        let state: ObjectState?
-        let operations: KeyOperations
-        let group: String?
-        let deactivation: Timestamp?
-        let compromise: Timestamp?
+        /// How much of the object is deleted or erased.
+        enum Standing: String, Codable { case present, publicOnly, destroyed, deleted }
+
+        var isEnabled: Bool = true
+        var state: ObjectState?
+        /// Nil restricts nothing.
+        var operations: KeyOperations?
+        var group: String?
+        var deactivation: Timestamp?
+        var compromise: Timestamp?
+        /// Both are nil in an entry of release 0.6.0.
+        var standing: Standing?
+        var name: String?
     }
 
     package struct Login: Codable, Sendable {
         let passwordHash: String
         let isPasswordSetByAdministrator: Bool
         let totpID: String?
-        let sealedTOTP: Data?
+        var sealedTOTP: Data?
     }
 
     var kind: Kind {
@@ -81,7 +88,9 @@ package enum Access: Codable, Sendable {
     }
 
     /// Reads the present access. Returns nil if there is nothing to replay.
-    init?(_ kind: Kind, of id: String, in db: Database) throws {
+    ///
+    /// - Parameter previous: reads the subject's last entry.
+    init?(_ kind: Kind, of id: String, previous: () throws -> Access?, in db: Database) throws {
         switch kind {
         case .app: self = .app(try AppStore.find(id: id, in: db).map { try App($0, in: db) })
         case .member:
@@ -90,8 +99,9 @@ package enum Access: Codable, Sendable {
         case .plugin:
             self = .plugin(try Self.plugin(id, in: db).map { PluginUse(isEnabled: $0.enabled, groups: $0.groups) })
         case .key:
-            guard let object = try Self.key(id, in: db)?.object else { return nil }
-            self = .key(Key(object.restored))
+            var last = Key()
+            if case .key(let known)? = try previous() { last = known }
+            self = .key(Key(try Self.key(id, in: db)?.object, after: last))
         case .login:
             guard let user = try UserStore.memberships(of: id, in: db).first else { return nil }
             self = .login(try Login(user, in: db))
@@ -103,6 +113,22 @@ package enum Access: Codable, Sendable {
             guard let row = try TLSIdentityStore.find(.server, in: db) else { return nil }
             self = .tlsKey(certificate: Data(row.certificate), sealedKey: Data(row.sealedKey))
         case .census: self = .census(Set(try Self.deletable(in: db).map(\.id)), time: .now)
+        }
+    }
+
+    /// The same access with each sealed secret replaced.
+    func mappingSecret(of id: String, _ transform: (Data, CryptoEngine.Sealed) throws -> Data) rethrows -> Access {
+        switch self {
+        case .app(var app?):
+            app.sealedSecret = try transform(app.sealedSecret, .appSecret(id: id))
+            return .app(app)
+        case .login(var login):
+            login.sealedTOTP = try login.sealedTOTP.map { try transform($0, .totp(user: id)) }
+            return .login(login)
+        case .tlsKey(let certificate, let sealedKey):
+            let name = TLSIdentityStore.Name.server.rawValue
+            return .tlsKey(certificate: certificate, sealedKey: try transform(sealedKey, .tlsKey(name: name)))
+        case .app(nil), .member, .plugin, .key, .policy, .account, .census: return self
         }
     }
 
@@ -149,11 +175,35 @@ extension Access.App {
 }
 
 extension Access.Key {
-    fileprivate init(_ object: Sobject) {
-        self.init(
-            isEnabled: object.enabled, state: object.state,
-            operations: object.keyOps, group: object.groupID, deactivation: object.deactivationDate,
-            compromise: object.compromiseDate)
+    /// What an erasure has taken along stays as it was last recorded, so that older data can still recover the key.
+    ///
+    /// - Parameter object: nil if it is erased.
+    fileprivate init(_ object: Sobject?, after last: Access.Key) {
+        self = last
+        standing = object.map(Standing.init) ?? .deleted
+        guard let whole = object?.restored else { return }
+        isEnabled = whole.enabled
+        group = whole.groupID
+        deactivation = whole.deactivationDate
+        compromise = whole.compromiseDate
+        name = whole.name
+        if whole.state != .destroyed { state = whole.state }
+        operations = whole.keyOps
+        guard whole.publicOnly else { return }
+        let before = last.operations?.values ?? Set(KeyOperation.allCases)
+        operations?.values.formUnion(before.subtracting(whole.publicOperations))
+    }
+}
+
+extension Access.Key.Standing {
+    init(_ object: Sobject) {
+        if object.isDeleted {
+            self = .deleted
+        } else if object.state == .destroyed {
+            self = .destroyed
+        } else {
+            self = object.publicOnly ? .publicOnly : .present
+        }
     }
 }
 

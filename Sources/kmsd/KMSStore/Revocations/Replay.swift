@@ -5,7 +5,8 @@ package import GRDB
 package import KMSModel
 internal import KMSSupport
 
-/// Takes away in older data what was taken away later. It grants no permission, but a credential is replaced by its successor.
+/// Takes away in older data what was taken away later. It grants no permission, but a credential is replaced by its
+/// successor, and a deleted key that was restored later is restored again.
 package struct Replay {
     private let keys: StoreKeys
     private let db: Database
@@ -24,8 +25,21 @@ package struct Replay {
     /// - Returns: a line for each subject that changes, or would change.
     package func run(_ entries: [Revocations.Entry], at time: Timestamp = .now, applies: Bool = true) throws -> [String]
     {
-        let missing = try keys.revocations.missing(of: entries, at: time, in: db)
-        guard !missing.isEmpty else { return [] }
+        let (changes, events) = try apply(entries, at: time, applies: applies)
+        if !events.isEmpty { try keys.chain.append(events, in: db) }
+        return changes
+    }
+
+    /// The same for a server, which appends the audit records itself.
+    package func apply(_ entries: [Revocations.Entry], at time: Timestamp = .now, applies: Bool = true) throws -> (
+        changes: [String], events: [AuditEvent]
+    ) {
+        let earlier = try earlierKeys.map { try CryptoEngine(masterKey: $0, in: keys.engine.context) }
+        try keys.revocations.reseal(by: keys.engine, from: earlier, in: db)
+        let missing = try keys.revocations.missing(of: entries, at: time, in: db).map {
+            try Revocations.resealed($0, by: keys.engine, from: earlier) ?? $0
+        }
+        guard !missing.isEmpty else { return ([], []) }
         var changes: [String] = []
         try db.inSavepoint {
             changes = try missing.flatMap { try apply($0.access, to: $0.id) }
@@ -35,8 +49,7 @@ package struct Replay {
         try Revocations.forgetNoted(in: db)
         for entry in missing { try keys.revocations.store(entry, in: db) }
         let opening = applies ? "Revoked again" : "Not revoked again"
-        try keys.chain.append(changes.map { AuditEvent(system: "\(opening): \($0)") }, in: db)
-        return changes
+        return (changes, changes.map { AuditEvent(system: "\(opening): \($0)") })
     }
 
     private func apply(_ access: Access, to id: String) throws -> [String] {
@@ -44,9 +57,9 @@ package struct Replay {
         let changes: [String]
         switch access {
         case .key(let latest):
-            // A certificate grants nothing. Each renewal deactivates the one that the older data needs for its site.
+            // Release 0.6.0 has recorded certificates too.
             guard let key = try Access.key(id, in: db), key.object.objType != .certificate else { return [] }
-            (subject, changes) = ("key \(key.object.quotedLabel)", try restrict(key, to: latest))
+            (subject, changes) = ("key \(key.object.quotedLabel)", try KeyReplay(db: db).apply(latest, to: key))
         case .app(let latest):
             guard let app = try AppStore.find(id: id, in: db) else { return [] }
             (subject, changes) = ("app \(app.name.quoted)", try restrict(app, to: latest))
@@ -68,7 +81,7 @@ package struct Replay {
             try AccountStore.update(account, in: db)
             return ["account \(account.name.quoted): requires a second factor"]
         case .tlsKey(let certificate, let sealedKey):
-            guard let box = try resealed(sealedKey, as: .tlsKey(name: TLSIdentityStore.Name.server.rawValue)) else {
+            guard let box = known(sealedKey) else {
                 return ["kmsd's TLS key: still the old one; run kmsd rotate-tls-key"]
             }
             try TLSIdentityStore.set(
@@ -82,12 +95,8 @@ package struct Replay {
         return changes.isEmpty ? [] : ["\(subject): \(changes.joined(separator: ", "))"]
     }
 
-    /// An entry's secret under the present master key; nil if the key of its time is unknown.
-    private func resealed(_ box: Data, as what: CryptoEngine.Sealed) throws -> [UInt8]? {
-        let engines = try [keys.engine] + earlierKeys.map { try CryptoEngine(masterKey: $0, in: keys.engine.context) }
-        let secret = engines.lazy.compactMap { try? $0.open(Array(box), as: what) }.first
-        return try secret.map { try keys.engine.seal($0, as: what) }
-    }
+    /// An entry's sealed secret; nil if the master key of its time is unknown.
+    private func known(_ box: Data) -> [UInt8]? { box.isEmpty ? nil : Array(box) }
 
     /// Returns false, with nothing changed, if the older data cannot do without the subject, such as its last administrator.
     private func attempt(_ change: () throws -> Void) throws -> Bool {
@@ -102,47 +111,7 @@ package struct Replay {
         }
     }
 
-    // MARK: Keys
-
-    private func restrict(_ old: KeyRecord, to latest: Access.Key) throws -> [String] {
-        var record = old
-        var changes: [String] = []
-        let restored = old.object.restored
-        let state = restored.state
-        if latest.state == .compromised || latest.state == .deactivated,
-            ![latest.state, .compromised, .destroyed].contains(state)
-        {
-            if record.object.state != .destroyed { record.object.state = latest.state }
-            record.object.scheduledDeletion?.previous?.state = latest.state
-            record.object.compromiseDate = latest.compromise
-            changes.append("revoked")
-        }
-        if let end = latest.deactivation, record.object.deactivationDate.map({ end < $0 }) ?? true {
-            record.object.deactivationDate = end
-            if changes.isEmpty { changes.append("ends at \(end.rfc3339)") }
-        }
-        var isEnabled = latest.isEnabled
-        if let group = latest.group, group != record.object.groupID {
-            if try GroupStore.find(id: group, account: record.object.acctID ?? "", in: db) != nil {
-                record.object.groupID = group
-                changes.append("moved to its later group")
-            } else {
-                isEnabled = false
-            }
-        }
-        if !isEnabled, restored.enabled {
-            record.object.enabled = false
-            record.object.scheduledDeletion?.wasEnabled = false
-            changes.append("disabled")
-        }
-        if !restored.keyOps.values.isSubset(of: latest.operations.values) {
-            record.object.scheduledDeletion?.previous?.keyOps.values.formIntersection(latest.operations.values)
-            record.object.keyOps.values.formIntersection(latest.operations.values)
-            changes.append("fewer operations")
-        }
-        if !changes.isEmpty { try KeyStore.update(record, in: db) }
-        return changes
-    }
+    // MARK: Groups and plugins
 
     private func guardGroup(_ id: String, by text: String) throws -> [String] {
         let policy = try StoredJSON.value(ApprovalPolicy.self, text)
@@ -217,7 +186,7 @@ package struct Replay {
         if let hash = latest.votingKeyHash, try !SuspendedVotes.contains(app.id, in: db) {
             try SuspendedVotes.insert(app.id, votingKeyHash: Secret(hash), in: db)
         }
-        guard let box = try resealed(latest.sealedSecret, as: .appSecret(id: app.id)) else {
+        guard let box = known(latest.sealedSecret) else {
             try AppCredentials(engine: keys.engine).set(nil, size: nil, migration: nil, of: &app)
             return ["a new API key, which kmsctl app show-key prints"]
         }
@@ -262,13 +231,13 @@ package struct Replay {
         guard user.totpID != latest.totpID else { return changes + (try spendRecoveryCodes(of: user, like: latest)) }
         try TOTPStore.remove(of: user.id, in: db)
         guard let sealed = latest.sealedTOTP else { return changes + ["no second factor"] }
-        guard let box = try resealed(sealed, as: .totp(user: user.id)) else { return try lockOut(user) }
+        guard let box = known(sealed) else { return try lockOut(user) }
         try db.execute(sql: "INSERT INTO totp VALUES (?, ?, ?)", arguments: [user.id, latest.totpID, Data(box)])
         return changes + ["the later second factor"]
     }
 
     private func spendRecoveryCodes(of user: UserRecord, like latest: Access.Login) throws -> [String] {
-        guard let sealed = latest.sealedTOTP, let box = try resealed(sealed, as: .totp(user: user.id)),
+        guard let sealed = latest.sealedTOTP, let box = known(sealed),
             let later = SecondFactor(encoded: try keys.engine.open(box, as: .totp(user: user.id))),
             let old = try TOTPStore.find(of: user, keys.engine, in: db), later.recoveryCodesLeft < old.recoveryCodesLeft
         else { return [] }
@@ -277,7 +246,7 @@ package struct Replay {
     }
 
     private func lockOut(_ user: UserRecord) throws -> [String] {
-        try UserStore.setPassword(of: user.id, hash: "no password has this hash", in: db)
+        try UserStore.setPassword(of: user.id, hash: UserStore.lockedHash, in: db)
         return ["locked out until you run kmsd reset-password"]
     }
 }

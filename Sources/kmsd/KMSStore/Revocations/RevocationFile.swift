@@ -1,21 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 package import GRDB
 internal import Glibc
-internal import KMSSupport
+package import KMSSupport
 
-/// The copy of `Revocations` beside the backups, which outlives the data directory. Lines are only appended.
+/// The copy of `Revocations` beside the backups, which outlives the data directory.
 package final class RevocationFile: Sendable {
     package let path: String
     private let directory: DataDirectory
-    /// The last sequence number that the file is known to have; nil before it has been read.
-    private let copied: Locked<Int64?> = Locked(nil)
+    private let keys: StoreKeys
+    /// The file as this process has left it, and its last sequence number. Nil before the first update, and after a failure.
+    private let copied: Locked<(stamp: FileStamp?, sequence: Int64)?> = Locked(nil)
+    /// The entries that only the file had at its last repair. The data is then older than the file.
+    package let unapplied: Locked<[Revocations.Entry]> = Locked([])
 
-    package init(of directory: DataDirectory, _ revocations: Revocations, in folder: String? = nil) {
+    package init(of directory: DataDirectory, _ keys: StoreKeys, in folder: String? = nil) {
         self.directory = directory
-        path = "\(folder ?? directory.backups.path)/revocations-\(revocations.kmsID)"
+        self.keys = keys
+        path = "\(folder ?? directory.backups.path)/revocations-\(keys.revocations.kmsID)"
     }
 
-    package func lines() throws(StartError) -> [String] {
+    @Sendable package func lines() throws(StartError) -> [String] {
         do throws(GivenFile.Failure) {
             return try GivenFile(path: path, limit: 1 << 30).bytes.split(separator: UInt8(ascii: "\n"))
                 .map { String(decoding: $0, as: UTF8.self) }
@@ -27,29 +31,52 @@ package final class RevocationFile: Sendable {
         }
     }
 
-    /// Appends what the file lacks, and flushes it. One caller at a time may do this.
+    /// Appends the new lines. A file that is new to this process, or that something else has changed, is repaired.
     package func update(from database: some DatabaseReader) throws {
-        let known = Path.isTaken(path) ? copied.withLock { $0 } : nil
-        var (new, last) = try database.read { db in
-            (try Revocations.lines(after: known ?? 0, in: db), try Revocations.lastSequence(in: db))
+        let known = copied.withLock { $0.take() }
+        let after = known?.stamp == FileStamp(of: path) ? known?.sequence : nil
+        let (stored, last) = try database.read { db in
+            (try Revocations.lines(after: after ?? 0, in: db), try Revocations.lastSequence(in: db))
         }
-        if known == nil, !new.isEmpty {
-            let present = Set(try lines())
-            new.removeAll { present.contains($0) }
+        if after == nil {
+            try repair(stored, database)
+        } else if !stored.isEmpty {
+            try append(stored)
         }
-        if !new.isEmpty { try append(new) }
-        copied.withLock { $0 = last }
+        let stamp = FileStamp(of: path)
+        copied.withLock { $0 = (stamp, last) }
+    }
+
+    /// Leaves only the latest line of each subject: no fragment, and no secret under an earlier master key.
+    private func repair(_ stored: [String], _ database: some DatabaseReader) throws {
+        let present = Set(try lines())
+        let others = present.subtracting(stored).compactMap(keys.revocations.entry)
+        let later = try database.read { db in try keys.revocations.newer(others, than: db) }
+        unapplied.withLock { $0 = later }
+        let wanted =
+            try stored.filter(keys.revocations.isAuthentic)
+            + later.map { try keys.revocations.line(Revocations.resealed($0, by: keys.engine, from: []) ?? $0) }
+        guard present != Set(wanted) else { return }
+        try makeFolder()
+        // A command may do this beside the server.
+        try DataDirectory(Path.parent(of: path))
+            .writeAtomically(Secret(Self.text(wanted)), to: path, overwrites: true, tag: String(newID().suffix(12)))
+    }
+
+    private func makeFolder() throws(StartError) {
+        if Path.parent(of: path) == directory.backups.path { try directory.backups.make() }
     }
 
     private func append(_ lines: [String]) throws(StartError) {
-        try directory.backups.make()
+        try makeFolder()
         let descriptor = FileOwner.open(path, O_WRONLY | O_APPEND | O_NOFOLLOW | O_NONBLOCK)
         guard descriptor >= 0 else { throw StartError(cannot: "write \(path)", errno) }
         defer { close(descriptor) }
-        // The first line break ends a line that a crash has cut short.
-        guard writeAll("\n\(lines.joined(separator: "\n"))\n".utf8, to: descriptor), fsync(descriptor) == 0 else {
+        guard writeAll(Self.text(lines).utf8, to: descriptor), fsync(descriptor) == 0 else {
             throw StartError(cannot: "write \(path)", errno)
         }
         try FileCheck.sync(Path.parent(of: path))
     }
+
+    private static func text(_ lines: [String]) -> String { lines.map { $0 + "\n" }.joined() }
 }

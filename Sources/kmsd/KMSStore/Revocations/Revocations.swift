@@ -15,11 +15,18 @@ package struct Revocations: Sendable {
         /// Grows with each entry, and with the clock, because a restore can lose the last one.
         let sequence: Int64
         let id: String
-        let access: Access
+        var access: Access
 
         var subject: String { "\(access.kind.rawValue) \(id)" }
-        /// Passwords come first, so that none undoes a lockout.
-        var step: Int { access.kind == .login ? 0 : 1 }
+
+        /// Passwords come first, so that none undoes a lockout. Deletions come next, because they free names.
+        var step: Int {
+            switch access {
+            case .login: 0
+            case .key(let key) where key.standing == .deleted: 1
+            default: 2
+            }
+        }
     }
 
     /// The sequence number of all entries that the upgrade to this format has made.
@@ -45,12 +52,15 @@ package struct Revocations: Sendable {
             "\(expression.replacing("@", with: "old")) IS NOT \(expression.replacing("@", with: "new"))"
         }
         func field(_ path: String) -> String { "json_extract(@.attributes, '$.\(path)')" }
-        let isEnabled = "coalesce(\(field("scheduled_deletion.was_enabled")), \(field("enabled")))"
-        let keyFields = ["state", "key_ops", "deactivation_date", "group_id"].map(field) + [isEnabled]
-        // Deleted key material is meant to come back with a restore.
+        let keyFields = [
+            "state", "key_ops", "deactivation_date", "group_id", "enabled", "public_only",
+            "scheduled_deletion.was_enabled", "scheduled_deletion.keeps_object",
+        ]
+        // A certificate grants nothing, and older data needs the one that a renewal has retired. An erasure ends a
+        // deletion that was recorded.
         let keyChange = """
-            (\(keyFields.map(differs).joined(separator: " OR "))) AND NOT \(differs(field("public_only")))
-            AND json_extract(new.attributes, '$.state') IS NOT 'Destroyed'
+            old.obj_type <> '\(ObjectType.certificate.rawValue)' AND NOT \(differs("@.sealed_value"))
+            AND (\(keyFields.map(field).map(differs).joined(separator: " OR ")))
             """
         let member = "old.user_id || ' ' || old.acct_id"
         let newFactor = "NOT EXISTS (SELECT 1 FROM totp WHERE user_id = new.user_id AND totp_id = new.totp_id)"
@@ -92,7 +102,7 @@ package struct Revocations: Sendable {
                 UNION ALL SELECT 'key', kid FROM sobject WHERE json_extract(attributes, '$.enabled') = 0
                     OR json_extract(attributes, '$.state') IN ('Deactivated', 'Compromised')
                 """)
-        for (id, access) in try Self.takeNoted(in: db) {
+        for (id, access) in try takeNoted(in: db) {
             try store(Entry(sequence: Self.upgradeSequence, id: id, access: access), in: db)
         }
     }
@@ -102,7 +112,7 @@ package struct Revocations: Sendable {
     /// - Returns: whether there were any.
     @discardableResult
     package func record(in db: Database) throws -> Bool {
-        let noted = try Self.takeNoted(in: db)
+        let noted = try takeNoted(in: db)
         guard !noted.isEmpty else { return false }
         let last = max(try Self.lastSequence(in: db), Int64(Date.now.timeIntervalSince1970 * 1e6))
         for (sequence, (id, access)) in zip((last + 1)..., noted) {
@@ -111,30 +121,93 @@ package struct Revocations: Sendable {
         return true
     }
 
-    private static func takeNoted(in db: Database) throws -> [(id: String, access: Access)] {
+    private func takeNoted(in db: Database) throws -> [(id: String, access: Access)] {
         let noted = try Row.fetchAll(db.cachedStatement(sql: "SELECT DISTINCT kind, id FROM changed_access"))
-        if !noted.isEmpty { try forgetNoted(in: db) }
+        if !noted.isEmpty { try Self.forgetNoted(in: db) }
         return try noted.compactMap { row in
-            try Access.Kind(rawValue: row[0]).flatMap { try Access($0, of: row[1], in: db) }.map { (row[1], $0) }
+            guard let kind = Access.Kind(rawValue: row[0]) else { return nil }
+            let id: String = row[1]
+            let previous = { try self.stored("\(kind.rawValue) \(id)", in: db)?.access }
+            return try Access(kind, of: id, previous: previous, in: db).map { (id, $0) }
         }
     }
 
     static func forgetNoted(in db: Database) throws { try db.execute(sql: "DELETE FROM changed_access") }
 
     func store(_ entry: Entry, in db: Database) throws {
-        let json = try StoredJSON.text(entry)
         try db.execute(
             sql: "REPLACE INTO revocation VALUES (?, ?, ?)",
-            arguments: [
-                entry.sequence, entry.subject, Hex.text(hash.code(Array(json.utf8))) + " " + json,
-            ])
+            arguments: [entry.sequence, entry.subject, try line(entry)])
+    }
+
+    func line(_ entry: Entry) throws -> String {
+        let json = try StoredJSON.text(entry)
+        return Hex.text(hash.code(Array(json.utf8))) + " " + json
+    }
+
+    // MARK: After a rotation
+
+    /// Brings the secrets in the stored entries under the present master key.
+    package func reseal(by engine: CryptoEngine, from earlier: [CryptoEngine], in db: Database) throws {
+        let sql = "SELECT line FROM revocation WHERE subject < 'key' OR subject >= 'login'"
+        for entry in try String.fetchAll(db, sql: sql).compactMap(entry) {
+            if let changed = try Self.resealed(entry, by: engine, from: earlier) { try store(changed, in: db) }
+        }
+    }
+
+    /// Returns nil if the entry can stay as it is. A secret that no known key opens is dropped.
+    static func resealed(_ entry: Entry, by engine: CryptoEngine, from earlier: [CryptoEngine]) throws -> Entry? {
+        var changed: Entry? = nil
+        let access = try entry.access.mappingSecret(of: entry.id) { box, what in
+            guard !box.isEmpty, (try? engine.open(Array(box), as: what)) == nil else { return box }
+            changed = entry
+            guard let secret = earlier.lazy.compactMap({ try? $0.open(Array(box), as: what) }).first else {
+                return Data()
+            }
+            return Data(try engine.seal(secret, as: what))
+        }
+        changed?.access = access
+        return changed
     }
 
     // MARK: Reading
 
     /// Changes with each revocation.
     package static func lastSequence(in db: Database) throws -> Int64 {
-        try Int64.fetchOne(db, sql: "SELECT ifnull(max(sequence), 0) FROM revocation") ?? 0
+        try Int64.fetchOne(db, sql: "SELECT CAST(max(sequence) AS INTEGER) FROM revocation") ?? 0
+    }
+
+    /// When the first revocation after a sequence number was made, in Unix time.
+    package static func time(after sequence: Int64, in db: Database) throws -> Int64? {
+        try Int64.fetchOne(
+            db, sql: "SELECT min(sequence) / 1000000 FROM revocation WHERE sequence > ?", arguments: [sequence])
+    }
+
+    /// Whether the deletion of a key's secret is recorded. This needs no master key, and authenticates nothing.
+    package static func hasDeletion(of kid: String, in db: Database) throws -> Bool {
+        guard try db.tableExists("revocation") else { return false }
+        let sql = "SELECT substr(line, 66) FROM revocation WHERE subject = ?"
+        guard let json = try String.fetchOne(db.cachedStatement(sql: sql), arguments: ["key \(kid)"]),
+            case .key(let key)? = (try? StoredJSON.value(Entry.self, json))?.access
+        else { return false }
+        return key.standing ?? .present != .present
+    }
+
+    /// The keys with an entry after a sequence number that have no secret any more.
+    package static func erasedKeys(after sequence: Int64, in db: Database) throws -> [String] {
+        guard try db.tableExists("revocation") else { return [] }
+        let sql = """
+            SELECT substr(subject, 5) AS id FROM revocation WHERE sequence > ? AND subject GLOB 'key *'
+                AND NOT EXISTS (SELECT 1 FROM sobject WHERE kid = id AND sealed_value IS NOT NULL)
+            """
+        return try String.fetchAll(db, sql: sql, arguments: [sequence])
+    }
+
+    func stored(_ subject: String, in db: Database) throws -> Entry? {
+        try String.fetchOne(
+            db.cachedStatement(sql: "SELECT line FROM revocation WHERE subject = ?"), arguments: [subject]
+        )
+        .flatMap(entry)
     }
 
     /// The stored lines after a sequence number. The database of an earlier release has none.
@@ -146,9 +219,19 @@ package struct Revocations: Sendable {
 
     /// Nil for a damaged line, or one of another KMS.
     package func entry(_ line: String) -> Entry? {
-        let json = line.utf8.dropFirst(65)
-        guard Secret(Hex.text(hash.code(Array(json)))).equals(Secret(Array(line.utf8.prefix(64)))) else { return nil }
-        return try? JSONDecoder().decode(Entry.self, from: Data(json))
+        guard isAuthentic(line) else { return nil }
+        return try? JSONDecoder().decode(Entry.self, from: Data(line.utf8.dropFirst(65)))
+    }
+
+    func isAuthentic(_ line: String) -> Bool {
+        Secret(Hex.text(hash.code(Array(line.utf8.dropFirst(65))))).equals(Secret(Array(line.utf8.prefix(64))))
+    }
+
+    /// Removes the entries from data whose rows cannot be trusted, so that a replay applies all of them again.
+    func takeAll(from db: Database) throws -> [Entry] {
+        let entries = try Self.lines(after: Self.upgradeSequence, in: db).compactMap(entry)
+        try db.execute(sql: "DELETE FROM revocation WHERE sequence > ?", arguments: [Self.upgradeSequence])
+        return entries
     }
 
     /// The latest entry of each subject, unless the database has it.
@@ -160,10 +243,12 @@ package struct Revocations: Sendable {
             return time <= upgrade
         }
         let needsUpgrade = try predatesUpgrade && Self.lastSequence(in: db) == 0
-        let entries = entries.filter { needsUpgrade || $0.sequence > Self.upgradeSequence }
+        return try newer(entries.filter { needsUpgrade || $0.sequence > Self.upgradeSequence }, than: db)
+    }
+
+    func newer(_ entries: [Entry], than db: Database) throws -> [Entry] {
         let latest = Dictionary(entries.map { ($0.subject, $0) }) { $0.sequence > $1.sequence ? $0 : $1 }
-        let known = try db.cachedStatement(sql: "SELECT sequence FROM revocation WHERE subject = ?")
-        return try latest.values.filter { try Int64.fetchOne(known, arguments: [$0.subject]) ?? 0 < $0.sequence }
+        return try latest.values.filter { try stored($0.subject, in: db)?.sequence ?? 0 < $0.sequence }
             .sorted { ($0.step, $0.sequence) < ($1.step, $1.sequence) }
     }
 }

@@ -42,7 +42,7 @@ struct AuthenticatedTable {
         Self("plugin_group", key: "plugin_id group_id"), Self("tls_identity", key: "name", "certificate"),
         Self("revocation", key: "subject", "sequence line"),
         Self("setting", key: "name", "value")
-            .only("(@.name IN ('hosts', 'allowed-exports') OR @.name GLOB 'suspended-vote:*')"),
+            .only("(@.name IN ('hosts', 'allowed-exports', 'accepted-damage') OR @.name GLOB 'suspended-vote:*')"),
     ]
 
     /// An added trigger would have kmsd itself make a change, and authenticate it.

@@ -113,34 +113,36 @@ package final class RowMACs: Sendable {
 
     /// Checks everything.
     ///
-    /// - Parameter tell: gets each finding.
-    package func verify(in db: Database, tell: (String) throws -> Void) throws {
+    /// - Parameter tell: gets each finding, and its row if that is known.
+    package func verify(in db: Database, tell: (String, Salvage.Row?) throws -> Void) throws {
         for table in AuthenticatedTable.all + [.triggers] {
             let rows = "FROM \"\(table.name)\" AS r WHERE \(table.includes("r"))"
             let edited = try String.fetchAll(db, sql: "SELECT \(table.id("r")) \(rows) AND \(table.isEdited("r"))")
-            for id in edited { try tell("table \(table.name): the row \(id.quoted) was changed or added") }
+            for id in edited {
+                try tell("table \(table.name): the row \(id.quoted) was changed or added", .init(table.name, id))
+            }
             let entries = "FROM row_mac WHERE kind = '\(table.name)'"
             // Counting is quicker than looking up each entry.
             let isComplete = try Bool.fetchOne(
                 db, sql: "SELECT (SELECT count(*) \(rows)) = (SELECT count(*) \(entries))")
             if edited.isEmpty, isComplete == true { continue }
             for id in try String.fetchAll(db, sql: "SELECT id \(entries) EXCEPT SELECT \(table.id("r")) \(rows)") {
-                try tell("table \(table.name): the row \(id.quoted) is missing")
+                try tell("table \(table.name): the row \(id.quoted) is missing", .init(table.name, id))
             }
         }
         let stored = try Data.fetchOne(db, sql: "SELECT ifnull(box, x'') FROM row_sum")
             .flatMap { try? seal.open(Array($0), for: "sum") }
         if try stored?.equals(sum(in: db)) != true {
-            try tell("table row_mac: a row was removed with its MAC, or replaced by an earlier version")
+            try tell("table row_mac: a row was removed with its MAC, or replaced by an earlier version", nil)
         }
     }
 
     /// - Throws: `StartError` with the first finding.
     package func refuseEdits(in db: Database) throws {
-        try verify(in: db) { finding in
+        try verify(in: db) { finding, _ in
             throw StartError(
-                "the database was modified outside kmsd (\(finding)); kmsd verify lists all findings, and "
-                    + "kmsd restore --replace restores the last backup", .data)
+                "the database is damaged, or was modified outside kmsd (\(finding)); run kmsd backup, which saves "
+                    + "what is intact, and then kmsd restore --replace", .data)
         }
     }
 }

@@ -27,7 +27,7 @@ extension KeyManager {
                 undated.append(.unknown(.backup, of: name(of: key), "the KMS does not show when this key was created"))
                 continue
             }
-            dated.append((name(of: key), creation.seconds))
+            dated.append((key.kid ?? "", name(of: key), creation.seconds))
         }
         return KMSRules.findings(backup, keys: dated, at: now) + undated
     }

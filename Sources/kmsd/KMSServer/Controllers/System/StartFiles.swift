@@ -2,24 +2,27 @@
 internal import KMSStore
 internal import KMSSupport
 
-/// The files of the data directory that kmsd has started with, and needs for its next start.
+/// The files that kmsd has started with, and needs for its next start.
 struct StartFiles {
     private let directory: DataDirectory
-    private let masterKeyHash: Int?
+    private let masterKey: (file: String, hash: Int)?
 
-    init(_ directory: DataDirectory) {
+    init(_ directory: DataDirectory, masterKeyFile: String?) {
         self.directory = directory
-        masterKeyHash = Self.hash(ofFile: directory.masterKeyFile)
+        // A file that the operator has named may be meant to vanish after the start.
+        let own = masterKeyFile.flatMap { KeyFolder(of: directory).has($0) ? $0 : nil }
+        masterKey = own.flatMap { file in Self.hash(ofFile: file).map { (file, $0) } }
     }
 
-    /// The names of those that are gone or overwritten.
+    /// The paths of those that are gone or overwritten.
     var lost: [String] {
         var paths: [String] = []
-        if let masterKeyHash, masterKeyHash != Self.hash(ofFile: directory.masterKeyFile) {
-            paths.append(directory.masterKeyFile)
+        // A passed test moves an earlier release's key into the key folder.
+        if let masterKey, !KeyFolder(of: directory).files.contains(where: { Self.hash(ofFile: $0) == masterKey.hash }) {
+            paths.append(masterKey.file)
         }
         if !Path.isTaken(directory.databaseFile) { paths.append(directory.databaseFile) }
-        return paths.map { String($0.dropFirst(directory.path.count + 1)) }
+        return paths
     }
 
     /// It only notices a change, and never leaves this process. A retyped copy can differ in spacing and case.

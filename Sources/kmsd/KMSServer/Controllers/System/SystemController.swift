@@ -1,5 +1,4 @@
 internal import FortanixAPI
-internal import GRDB
 internal import Hummingbird
 internal import KMSFleet
 internal import KMSModel
@@ -15,20 +14,12 @@ struct SystemController {
             try .json(
                 VersionResponse(version: Server.version, apiVersion: "v1", serverMode: "Software", product: "kmsd"))
         }
-        let startFiles = StartFiles(core.directory)
+        let startFiles = StartFiles(core.directory, masterKeyFile: core.masterKeyFile)
         // A web server's app asks before it deletes a key file.
         routes.on(.get, "/sys/v1/backup") { _, _, principal in
             try FileLimit.requireSpareDescriptors()
-            let status = BackupStatus.current(in: core.directory)
-            var backup = LastBackup(
-                startedAt: status.lastSuccess > 0 ? Timestamp(seconds: status.lastSuccess) : nil,
-                hasFailed: status.hasFailed,
-                lostFiles: startFiles.lost)
-            let proof = TestedMasterKey(in: core.directory)
-            if try await !core.pool.read(proof.isCurrent) {
-                (backup.hasUntestedMasterKey, backup.untestedSince) = (true, proof.lastChange)
-            }
-            if !proof.hasBackupElsewhere, !core.directory.isSurvived(by: status.file) { backup.isOnDataDisk = true }
+            var (backup, newerKeys) = try await BackupReport(core: core).read(for: principal)
+            backup.lostFiles = startFiles.lost.nilIfEmpty
             let rehearseStart = core.startRehearsal.withLock { $0 }
             switch try await rehearseStart() {
             case .passes: break
@@ -42,10 +33,7 @@ struct SystemController {
                 if core.isStandby.withLock({ $0 }) { backup.isStandby = true }
                 return try .json(backup)
             }
-            let oldest = try await core.fleet.database.read { [since = backup.startedAt] db in
-                try FleetStore.oldestKey(since: since, account: principal.acctID, groups: principal.groups, in: db)
-            }
-            backup.allFindings = KMSRules.findings(backup, keys: oldest.map { [$0] } ?? [], at: Timestamp.now.seconds)
+            backup.allFindings = KMSRules.findings(backup, keys: newerKeys, at: Timestamp.now.seconds)
             return try .json(backup)
         }
     }

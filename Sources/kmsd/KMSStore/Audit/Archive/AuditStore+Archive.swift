@@ -89,6 +89,13 @@ extension AuditStore {
             arguments: [sequence, last, time])
     }
 
+    /// Removes rows that kmsd has not written, and that would be in the way of its next records.
+    static func remove(after sequence: Int64, in db: Database) throws {
+        _ = CSQLite_set_triggers(db.sqliteConnection, 0)
+        defer { _ = CSQLite_set_triggers(db.sqliteConnection, 1) }
+        try DirectStatement("DELETE FROM audit WHERE sequence > ?", in: db).run(.integer(sequence))
+    }
+
     /// Stores a link, and removes the records before its border.
     ///
     /// The statement has the condition of the trigger that guards the table. It runs without that trigger, which would make

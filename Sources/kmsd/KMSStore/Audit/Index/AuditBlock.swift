@@ -33,9 +33,7 @@ package struct AuditBlock: Equatable {
 
     init(empty number: Int64) { self.number = number }
 
-    /// Reads the records themselves.
-    ///
-    /// - Throws: `DatabaseError` also for a record that is no JSON.
+    /// Reads the records themselves. A damaged one is left out, because an error here would stop every append.
     package init(_ number: Int64, in db: Database) throws {
         self.number = number
         let range = AuditBlock.sequences(of: number)
@@ -44,7 +42,7 @@ package struct AuditBlock: Equatable {
                 SELECT sequence, time, object_id, actor_id, action_type, json_extract(record, '$.severity'),
                     json_extract(record, '$.actor_type'), json_extract(record, '$.acct_id'),
                     json_extract(record, '$.group_ids'), json_extract(record, '$.message') || ''
-                FROM audit WHERE sequence BETWEEN ? AND ?
+                FROM audit WHERE sequence BETWEEN ? AND ? AND json_valid(record)
                 """)
         let rows = try Row.fetchCursor(statement, arguments: [range.lowerBound, range.upperBound])
         var lists: [String: [String]] = [:]
@@ -53,7 +51,7 @@ package struct AuditBlock: Equatable {
                 object: row[2], actor: row[3], action: row[4], severity: row[5], actorType: row[6], account: row[7])
             traits.kind = AuditKind(message: row[9] ?? "", hasObject: traits.object != nil)
             if let text: String = row[8] {
-                traits.groups = try lists[text] ?? StoredJSON.value([String].self, text)
+                traits.groups = lists[text] ?? (try? StoredJSON.value([String].self, text)) ?? []
                 lists[text] = traits.groups
             }
             let place = AuditBlock.place(of: row[0])

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+internal import GRDB
+internal import Glibc
+internal import KMSModel
+package import KMSStore
+internal import KMSSupport
+
+/// `kmsd backup --copy-to`: copies the latest backup to another disk, and tests what a restore from there would take.
+package struct BackupCopy {
+    package struct Result: Sendable {
+        package let choice: BackupChoice
+        /// When that backup began, in Unix time.
+        package let time: Int64
+        /// The backups there that an earlier master key still opens.
+        package let oldKeyFiles: [String]
+    }
+
+    private let directory: DataDirectory
+    private let folder: String
+    private let masterKey: MasterKey
+    private let environment: BackupEnvironment
+
+    package init(of directory: DataDirectory, to folder: String, masterKey: MasterKey, _ environment: BackupEnvironment)
+    {
+        self.directory = directory
+        self.folder = DataDirectory(folder).path
+        self.masterKey = masterKey
+        self.environment = environment
+    }
+
+    /// - Parameters:
+    ///   - onPrune: called with each backup that is deleted to free up space.
+    ///   - backUp: writes a backup into kmsd's own folder, if one is due.
+    package func run(onPrune: (String) -> Void = { _ in }, backUp: () throws -> Void) throws -> Result {
+        do {
+            try checkFolder()
+            var schedule = BackupSchedule(of: directory, masterKey: masterKey)
+            if try schedule.isDue(at: environment.now()) { try backUp() }
+            return try BackupRetention.locking(folder) { try test(oldKeyFiles: copy(onPrune)) }
+        } catch {
+            try? BackupStatus.update(in: directory) { $0.hasCopyFailed = true }
+            throw error
+        }
+    }
+
+    private func checkFolder() throws(StartError) {
+        guard access(folder + "/.", W_OK) == 0 else { throw StartError(cannot: "write into \(folder)", errno) }
+        guard environment.survives(folder, directory.databaseFile) else {
+            throw StartError(
+                "\(folder) would be lost with kmsd's data, so nothing was copied; mount another disk or machine there",
+                .cannotCreate)
+        }
+        guard !Path.isTaken(DataDirectory(folder).masterKeyFile) else {
+            throw StartError(
+                "\(folder) has a master key, which would open the backups; keep the two apart", .cannotCreate)
+        }
+    }
+
+    /// Beside a damaged backup, the last accepted one is needed too.
+    private func copy(_ onPrune: (String) -> Void) throws -> [String] {
+        let key = try BackupKey(masterKey)
+        let id = try masterKey.id(in: ProcessContext.get())
+        let checked = try BackupRetention(in: directory.backups.path, of: directory).own
+            .filter { $0.verdict != nil && $0.content.masterKeyID == id }
+        guard let latest = checked.first else {
+            throw StartError(
+                "\(directory.backups.path) has no checked backup; start kmsd once, and try again", .noInput)
+        }
+        for backup in [checked.first { $0.verdict?.isAccepted == true }, latest].compactMap(\.self) {
+            let target = "\(folder)/\(backup.path.split(separator: "/").last ?? "")"
+            let present = BackupFile(target)
+            if let present, present.content == backup.content, try present.isAuthentic(under: key) { continue }
+            // With a wrong clock, another history can have a backup of the same name.
+            if let present, (try? present.isContinued(by: KMSDatabase.openForReading(backup.path))) != true {
+                throw StartError("\(target) is another backup with the same name; move it elsewhere", .cannotCreate)
+            }
+            try makeRoom(for: FileStamp(of: backup.path)?.size ?? 0, key, onPrune)
+            try BackupMAC.copy(backup.path, to: target, under: key)
+        }
+        return try BackupUpkeep(folder: folder, directory: directory, masterKey: masterKey).run(after: latest)
+    }
+
+    private func makeRoom(for bytes: Int, _ key: BackupKey, _ onPrune: (String) -> Void) throws {
+        let space = BackupSpace(in: folder, for: directory)
+        guard space.shortfall(for: bytes) > 0 else { return }
+        let retention = try BackupRetention(in: folder, of: directory, sparesUnchecked: true)
+        guard let keeper = retention.lastIntact(under: key) else { return }
+        try retention.prune(before: keeper, toFit: bytes, in: space, onDelete: onPrune)
+    }
+
+    /// The MAC shows that these are the bytes that the restore's checks have accepted.
+    private func test(oldKeyFiles: [String]) throws -> Result {
+        let choice = try BackupChoice(folder, of: directory)
+        let live = try KMSDatabase.openWithoutTrace(directory.databaseFile)
+        defer { try? live.close() }
+        guard let backup = BackupFile(choice.file), try backup.isContinued(by: live) else {
+            throw StartError(
+                "a restore from \(folder) would take \(choice.file), which the live data does not continue; move that "
+                    + "file elsewhere", .data)
+        }
+        guard backup.verdict != nil, try backup.isAuthentic(under: BackupKey(masterKey)) else {
+            throw StartError(
+                "a restore from \(folder) would take \(choice.file), which is damaged or was never checked; run kmsd "
+                    + "backup, and try again", .data)
+        }
+        guard backup.verdict?.isAccepted == true else {
+            throw StartError(
+                "the latest backup was copied, but kmsd's data is damaged; kmsd backup has the remedy", .data)
+        }
+        try BackupStatus.update(in: directory) { $0.record(copy: backup, at: environment.now()) }
+        return Result(choice: choice, time: backup.time, oldKeyFiles: oldKeyFiles)
+    }
+}
+
+extension BackupStatus {
+    mutating func record(copy backup: BackupFile, at now: Timestamp) {
+        copy = Copy(backup.content, time: backup.time, testedAt: now.seconds)
+        hasCopyFailed = false
+    }
+}
