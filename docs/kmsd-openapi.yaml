@@ -94,11 +94,11 @@ paths:
   /sys/v1/backup:
     get:
       tags: [system]
-      summary: Get the time of the last successful backup (kmsd only)
-      description: Any app or user can ask. A restored KMS reports the backup that it was restored from.
+      summary: Get the state of the backups (kmsd only)
+      description: Any app or user can ask.
       responses:
         '200':
-          description: When the backup began. It has the objects created before that second. The field is absent if no backup is known.
+          description: '`started_at` is when the tested backup began that would survive the data''s disk. It is absent if there is none.'
           content:
             application/json:
               schema:
@@ -106,6 +106,15 @@ paths:
                 properties:
                   started_at: { $ref: '#/components/schemas/Time' }
                   failed: { type: boolean, description: Present if the latest attempt has failed }
+                  tested_at: { $ref: '#/components/schemas/Time' }
+                  newer_keys: { type: array, items: { type: string }, description: "The IDs of the caller's keys that this backup lacks; at most 1,000" }
+                  newer_revocation_at: { $ref: '#/components/schemas/Time' }
+                  unresponsive: { type: boolean, description: The backup folder does not respond }
+                  damaged: { type: boolean, description: The check of the latest backup has found damage }
+                  copy_failed: { type: boolean, description: The latest `kmsd backup --copy-to` has failed }
+                  unrelated_files: { type: array, items: { type: string }, description: Some of the backups that the live data does not continue }
+                  old_key_files: { type: array, items: { type: string }, description: Some of kmsd's files that an earlier master key opens }
+                  master_key_on_data_disk: { type: boolean, description: The tested copy of the master key is not known to survive kmsd's disk }
                   invalid_settings: { type: boolean, description: kmsd's next start would refuse its settings or TLS files }
                   audit_forward_stalled: { type: boolean, description: 'True if the target of audit.forward has accepted nothing for 10 seconds, and otherwise absent' }
                   lost_names: { type: array, items: { type: string }, description: The names that kmsd's TLS certificate would lose at the next start }

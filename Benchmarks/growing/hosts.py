@@ -70,7 +70,7 @@ def kmsd(*command: str) -> Callable[[Stage], float]:
     return run
 
 
-RESTORE = kmsd("restore", "--data", "{new}", "--master-key-file", "{data}/master.key", "{backup}")
+RESTORE = kmsd("restore", "--data", "{new}", "--master-key-file", "{data}-key/master.key", "{backup}")
 
 MEASURES = [
     Measure("`openssl` signs with one key, by the engine", "keys", openssl),

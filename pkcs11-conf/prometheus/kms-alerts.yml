@@ -93,13 +93,13 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The last backup of kmsd on {{ $labels.instance }} failed. Run journalctl -u kmsd.
+          summary: The last backup of kmsd on {{ $labels.instance }}, or its copy, failed or is damaged. Run kmsctl status.
       - alert: KmsdBackupMissing
-        expr: time() - kmsd_backup_last_success_timestamp_seconds > 36 * 3600
+        expr: time() - kmsd_backup_last_copy_timestamp_seconds > 36 * 3600
         labels:
           severity: warning
         annotations:
-          summary: kmsd on {{ $labels.instance }} has no backup from the last 36 hours. Run kmsd backup.
+          summary: kmsd on {{ $labels.instance }} has no tested backup elsewhere from the last 36 hours. Run kmsd backup --copy-to FOLDER.
       - alert: KmsdServerCertificateExpiring
         expr: >-
           (kmsd_tls_certificate_end_timestamp_seconds > 0) - time() < 10 * 86400

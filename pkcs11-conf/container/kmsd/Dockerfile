@@ -7,7 +7,8 @@ RUN apt-get update \
  && rm -rf /var/lib/apt/lists/* \
  && useradd --system --uid 999 --home-dir /var/lib/kmsd --shell /usr/sbin/nologin kmsd \
  && install -d -o kmsd -g kmsd -m 0700 /var/lib/kmsd /var/lib/kmsd-key /var/lib/kmsd/backup \
- && ln -s kmsd/backup /var/lib/kmsd-backup
+ && ln -s kmsd/backup /var/lib/kmsd-backup \
+ && touch /.kmsd-image
 
 # As `make install` installs them.
 ADD kmsd.tar /
@@ -17,7 +18,8 @@ ENV KMSD_DEFAULT_DATA=/var/lib/kmsd/data KMSD_DEFAULT_LISTEN=0.0.0.0:8443 \
 # Kubernetes' runAsNonRoot needs a number.
 USER 999
 WORKDIR /var/lib/kmsd
-# The master key needs a second, named volume at /var/lib/kmsd-key. The backups share this one, unless they get their own.
+# The master key needs a second, named volume at /var/lib/kmsd-key: /.kmsd-image tells kmsd that the other files vanish with
+# the container. The backups share this volume, unless they get their own.
 VOLUME /var/lib/kmsd
 EXPOSE 8443
 HEALTHCHECK --start-period=5s CMD ["curl", "--silent", "--fail", "--noproxy", "*", "--max-time", "4", \

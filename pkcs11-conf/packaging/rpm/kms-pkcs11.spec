@@ -133,7 +133,9 @@ if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
 
 %preun -n kmsd
 if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then
-    systemctl disable --now kmsd.service kmsd-backup.timer
+    systemctl disable --now kmsd.service
+    systemctl stop 'kmsd-backup@*.timer'
+    systemctl disable kmsd-backup@.timer
 fi
 
 %postun -n kmsd
