@@ -85,9 +85,7 @@ class KMS(Server):
         directory.mkdir()
         backup = directory / "backup"
         run(self.binaries.kmsd, "backup", "--data", self.data, backup)
-        run(
-            self.binaries.kmsd, "restore", "--data", other.data, "--master-key-file", self.data / "master.key", backup
-        )  # fmt: skip
+        run(self.binaries.kmsd, "restore", "--data", other.data, "--master-key-file", self.master_key_file, backup)
         shutil.copy(self.password_file, other.password_file)
         return other
 

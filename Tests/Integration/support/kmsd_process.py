@@ -8,6 +8,11 @@ from pathlib import Path
 from processes import Service, clean_environment, free_port, output_of, run, wait_until
 
 
+def key_file_of(data: Path) -> Path:
+    """Where `kmsd init` stores the master key of a data directory."""
+    return Path(f"{data}-key/master.key")
+
+
 class KmsdProcess:
     admin = "admin@localhost"
     password = "correct horse battery staple"
@@ -28,6 +33,15 @@ class KmsdProcess:
     @property
     def url(self) -> str:
         return f"https://127.0.0.1:{self.port}"
+
+    @property
+    def master_key_file(self) -> Path:
+        return key_file_of(self.data)
+
+    @property
+    def backups(self) -> Path:
+        """The folder of the automatic backups."""
+        return Path(f"{self.data}-backup")
 
     @property
     def pid(self) -> int:
