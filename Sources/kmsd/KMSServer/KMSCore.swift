@@ -37,7 +37,7 @@ package final class KMSCore: Sendable {
     private let storeKeys: StoreKeys
     /// The file from which the next start reads the master key, unless the operator supplies it.
     let masterKeyFile: String?
-    let backups: BackupWatch
+    package let backups: BackupWatch
     let fleet: Fleet
     let isStandby: Locked<Bool> = Locked(false)
     /// nil without the setting `audit.forward`.

@@ -61,18 +61,20 @@ package final class BackupWatch: Sendable {
         }
     }
 
-    /// Also repeats the revocations that only the file has, as after a start at which its disk did not respond.
     func watchRevocations(of core: KMSCore) async {
-        while (try? await Task.sleep(for: Self.interval)) != nil {
-            await copyRevocations()
-            attempt("the backup folder does not respond") {
-                if isStalled { throw StartError("repair or unmount the disk of \(core.directory.backups.path)") }
-            }
-            let entries = file.unapplied.withLock { $0 }
-            guard !entries.isEmpty, let changes = try? await core.replay(entries) else { continue }
-            file.unapplied.withLock { $0 = [] }
-            for change in changes { logger.notice("\(DataStore.replayNotice(change))") }
+        while (try? await Task.sleep(for: Self.interval)) != nil { await exchangeRevocations(with: core) }
+    }
+
+    /// Also repeats the revocations that only the file has, as after a start at which its disk did not respond.
+    package func exchangeRevocations(with core: KMSCore) async {
+        await copyRevocations()
+        attempt("the backup folder does not respond") {
+            if isStalled { throw StartError("repair or unmount the disk of \(core.directory.backups.path)") }
         }
+        let entries = file.unapplied.withLock { $0 }
+        guard !entries.isEmpty, let changes = try? await core.replay(entries) else { return }
+        file.unapplied.withLock { $0 = [] }
+        for change in changes { logger.notice("\(DataStore.replayNotice(change))") }
     }
 
     func run(in directory: DataDirectory, _ write: @escaping Writer) async {

@@ -140,7 +140,9 @@ package struct DataStore: Sendable {
     /// Finds the master key, and proves that it is the database's. Nothing is written.
     package static func masterKey(of directory: DataDirectory, from source: MasterKeySource) throws -> FoundMasterKey {
         let journal = try JournalFiles(in: directory.path)
-        return try KMSDatabase.openForReading(directory.databaseFile).read { db in
+        let database = try KMSDatabase.openWithoutTrace(directory.databaseFile)
+        defer { try? database.close() }
+        return try database.read { db in
             let found = try directory.masterKey(from: source, in: db)
             try refuseGap(in: db, of: directory, try engine(directory, found, in: db), journal)
             return found
