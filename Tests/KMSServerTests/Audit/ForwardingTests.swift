@@ -109,6 +109,52 @@ struct ForwardingTests {
         }
     }
 
+    @Test("lines that a pipe's reader has not read are forwarded again", arguments: [false, true])
+    func unreadLines(isReplaced: Bool) async throws {
+        try await TestKMS.run { kms in
+            let path: String = kms.directory.path + "/pipe"
+            var reader: CInt = -1
+            defer { close(reader) }
+            var received: [UInt8] = []
+            func replacePipe() throws {
+                if reader >= 0 { close(reader) }
+                unlink(path)
+                try #require(mkfifo(path, 0o600) == 0)
+                reader = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC)
+            }
+            /// Reads single bytes, so that the later lines stay in the pipe.
+            func receive(until isDone: () -> Bool) async throws {
+                var byte: UInt8 = 0
+                for _ in 0..<1_500 where !isDone() {
+                    while !isDone(), read(reader, &byte, 1) == 1 { received.append(byte) }
+                    try await Task.sleep(for: .milliseconds(10))
+                }
+            }
+            func sequences() throws -> [Int64] {
+                try received.split(separator: 10).compactMap {
+                    try JSONDecoder().decode(Line.self, from: Data($0)).sequence
+                }
+            }
+            let last: Int64 = try await Self.add(50, kms)
+            try replacePipe()
+            let forwarder = try AuditForwarder(to: .file(path), core: kms.core, logger: TestKMS.logger)
+            try await receive { received.last == 10 }
+            var request = pollfd(fd: reader, events: Int16(POLLIN), revents: 0)
+            for _ in 0..<6_000 where poll(&request, 1, 0) == 0 { try await Task.sleep(for: .milliseconds(10)) }
+            if isReplaced {
+                try replacePipe()
+                try await receive { forwarder.status.position >= last }
+                await forwarder.stop()
+                #expect(try sequences() == Array(1...last))
+            } else {
+                await forwarder.stop()
+                #expect(forwarder.status.position == 0)
+                try await Self.forward(kms)
+                #expect(try Self.lines(kms).compactMap(\.sequence) == Array(1...kms.core.audit.count))
+            }
+        }
+    }
+
     @Test("the journal gets one entry for each record, and a gap for one that is too long")
     func journal() async throws {
         try await TestKMS.run { kms in

@@ -12,7 +12,7 @@ package import Logging
 /// It has its own thread, because the target may hang. No request waits for it: the log itself is the buffer.
 package final class AuditForwarder: Sendable {
     package struct Status: Sendable {
-        /// The last record that the target has, or that was reported as lost.
+        /// The last record that the target has flushed, or that was reported as lost.
         package fileprivate(set) var position: Int64
         package fileprivate(set) var lostRecords: Int64 = 0
         fileprivate var lastProgress: ContinuousClock.Instant = .now
@@ -142,19 +142,26 @@ package final class AuditForwarder: Sendable {
 
     /// Returns once the target has all lines.
     private func write(_ lines: [(json: [UInt8], position: Int64)], to target: any AuditTarget) throws {
-        var rest: ArraySlice<(json: [UInt8], position: Int64)> = lines[...]
+        var (written, flushed, openCount): (Int, Int, Int) = (0, 0, target.openCount)
+        func flush() throws {
+            try target.flush()
+            guard written > flushed else { return }
+            flushed = written
+            progress(to: lines[flushed - 1].position)
+            storePosition()
+        }
         try retrying {
             try target.prepare()
-            defer { if rest.count < lines.count, !rest.isEmpty, (try? target.flush()) != nil { storePosition() } }
-            while let line = rest.first {
+            if openCount != target.openCount { (written, openCount) = (flushed, target.openCount) }
+            defer { if written > flushed, written < lines.count { try? flush() } }
+            while written < lines.count {
                 if let end = deadline.withLock({ $0 }), end < .now { throw CancellationError() }
-                try target.write(line.json)
-                progress(to: line.position)
-                rest.removeFirst()
+                try target.write(lines[written].json)
+                written += 1
+                progress(to: status.position)
             }
-            try target.flush()
+            try flush()
         }
-        storePosition()
     }
 
     /// - Returns: the line that tells the target.

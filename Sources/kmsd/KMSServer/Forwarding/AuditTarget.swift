@@ -25,11 +25,14 @@ protocol AuditTarget: AnyObject {
     /// The length in bytes of the longest line that it accepts.
     var maxLine: Int { get }
 
+    /// How often it was opened. The lines that were not flushed before the last time may be lost.
+    var openCount: Int { get }
+
     /// Comes before each series of lines.
     func prepare() throws(TargetFailure)
     /// Waits for about a second at most. After a failure, the caller passes the same line again.
     func write(_ line: [UInt8]) throws(TargetFailure)
-    /// Makes the written lines survive a power cut, if the target can.
+    /// Succeeds once the written lines no longer depend on kmsd: a file has them on disk, and a pipe's reader has read them.
     func flush() throws(TargetFailure)
 }
 

@@ -5,6 +5,7 @@ internal import KMSStore
 /// Appends lines to a file or a pipe. It reopens a path that was rotated.
 final class FileTarget: AuditTarget {
     let maxLine: Int = .max
+    private(set) var openCount: Int = 0
 
     private let path: String
     private let dataDirectory: String
@@ -46,12 +47,27 @@ final class FileTarget: AuditTarget {
     }
 
     func flush() throws(TargetFailure) {
+        if opened.st_mode & S_IFMT == S_IFIFO { return try waitForReader() }
         guard !isRegular || fdatasync(descriptor) == 0 else { throw TargetFailure(cannot: "flush \(path)", errno) }
+    }
+
+    /// A pipe loses its content when all have closed it. `poll` cannot wait for it to be empty.
+    private func waitForReader() throws(TargetFailure) {
+        for step in 0...13 {
+            var unread: CInt = 0
+            guard ioctl(descriptor, UInt(FIONREAD), &unread) == 0 else {
+                throw TargetFailure(cannot: "flush \(path)", errno)
+            }
+            if unread == 0 { return }
+            if step < 13 { usleep(100 << step) }
+        }
+        throw TargetFailure(cannot: "write \(path)", EAGAIN)
     }
 
     private func reopen() throws(TargetFailure) {
         if descriptor >= 0 { close(descriptor) }
         written = 0
+        openCount += 1
         let flags: CInt = O_WRONLY | O_APPEND | O_CLOEXEC | O_NOCTTY | O_NONBLOCK
         descriptor = open(path, flags | O_CREAT | O_EXCL, 0o640)
         // The unit's umask would keep a collector in kmsd's group out.

@@ -6,6 +6,7 @@ internal import NIOCore
 final class JournalTarget: AuditTarget {
     /// A datagram must fit into the socket's buffer, which has 208 KiB by default.
     let maxLine: Int = 128 << 10
+    let openCount: Int = 1
 
     private let path: String
     private var descriptor: CInt = -1
