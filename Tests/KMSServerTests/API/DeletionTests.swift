@@ -6,6 +6,7 @@ import KMSMaintenance
 import KMSModel
 import KMSServer
 import KMSStore
+import KMSSupport
 import Testing
 
 @Suite("Deletion of keys and groups")
@@ -73,6 +74,28 @@ struct DeletionTests {
             #expect(try await kms.ask(.get, "/crypto/v1/keys", as: app.authorization).json([Sobject].self).isEmpty)
             #expect(try await Set(kms.listed("show_deleted=true", app)) == Set(kids.dropFirst()))
             #expect(try await kms.records(#"The waiting period ended, and "in 1" was deleted"#) == 1)
+        }
+    }
+
+    @Test("a step of the clock shortens no waiting period", arguments: [false, true], [3, 30] as [Int64])
+    func clockStep(isBetweenRuns: Bool, days: Int64) async throws {
+        try await TestKMS.run { kms in
+            let step: Locked<Int64> = Locked(0)
+            let now: @Sendable () -> Timestamp = { Timestamp(seconds: Timestamp.now.seconds + step.withLock { $0 }) }
+            let watch = DeletionWatch(core: kms.core, logger: TestKMS.logger, clock: now)
+            await watch.start()
+            let app = try await kms.app("web")
+            let kid = try await kms.signingKey("k", app)
+            let start: Int64 = Timestamp.now.seconds
+            try await kms.post("keys/\(kid)/scheduled_deletion", "{}", app).expect(200)
+            step.withLock { $0 = days * 86_400 }
+            if !isBetweenRuns { await watch.check() }
+            let first: Timestamp? = try await kms.stored(kid)?.scheduledDeletion?.date
+            await DeletionWatch(core: kms.core, logger: TestKMS.logger, clock: now).start()
+            let date: Timestamp = try #require(try await kms.stored(kid)?.scheduledDeletion?.date)
+            #expect((start + days * 86_400...now().seconds).contains(date.seconds - 7 * 86_400))
+            #expect(isBetweenRuns || first == date)
+            #expect(try await kms.records("was postponed") == 1)
         }
     }
 

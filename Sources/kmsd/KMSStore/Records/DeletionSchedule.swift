@@ -41,6 +41,7 @@ package enum DeletionSchedule {
         }
     }
 
+    private static var clockSetting: String { "deletion-clock" }
     private static var date: String { "json_extract(attributes, '$.scheduled_deletion.date')" }
     private static var scheduled: String { "sobject INDEXED BY sobject_by_deletion WHERE \(date) IS NOT NULL" }
     private static var select: String {
@@ -73,6 +74,24 @@ package enum DeletionSchedule {
         let statement = try db.cachedStatement(
             sql: "\(select) FROM \(scheduled) AND \(date) <= strftime('%Y%m%dT%H%M%SZ', ?, 'unixepoch') LIMIT ?")
         return try Row.fetchAll(statement, arguments: [time.seconds, limit]).map(Entry.init)
+    }
+
+    package static func isEmpty(in db: Database) throws -> Bool {
+        try Int.fetchOne(db, sql: "SELECT 1 FROM \(scheduled) LIMIT 1") == nil
+    }
+
+    /// The time up to which a server has counted the waiting periods; nil in the data of earlier releases.
+    package static func countedTime(in db: Database) throws -> Int64? {
+        let sql: String = "SELECT CAST(value AS TEXT) FROM setting WHERE name = ?"
+        return try String.fetchOne(db, sql: sql, arguments: [clockSetting]).flatMap { Int64($0) }
+    }
+
+    package static func setCountedTime(_ time: Int64, in db: Database) throws {
+        try db.execute(
+            sql: """
+                INSERT INTO setting (name, value) VALUES (?, CAST(? AS BLOB))
+                ON CONFLICT DO UPDATE SET value = excluded.value
+                """, arguments: [clockSetting, String(time)])
     }
 
     /// - Returns: the changed entry; nil if the deletion was cancelled, or is not before `date`.

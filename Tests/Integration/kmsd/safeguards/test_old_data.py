@@ -25,12 +25,12 @@ def clock(tmp_path):
 
 @pytest.fixture
 def kms(new_kms, clock):
-    """A server whose key "site" is deleted in a week."""
+    """A server whose key "site" is deleted in a day."""
     server = new_kms()
     server.environment = clock.environment
     server.start()
     server.authorization = f"Basic {server.make_app('web')}"
-    server.kid = schedule(server, "site", WEEK)
+    server.kid = schedule(server, "site", DAY)
     return server
 
 
@@ -76,9 +76,18 @@ def test_a_start_near_or_after_the_date(kms, clock, late):
 
 
 def test_an_early_start_warns_and_keeps_the_date(kms, clock):
-    end = date(kms)
-    restart(kms, clock, end - 2 * DAY)
-    assert date(kms) == end and lines(kms, "a deletion is scheduled")
+    kms.kid = schedule(kms, "later", WEEK)
+    end = date(kms, "later")
+    restart(kms, clock, clock.now() + 300)
+    assert date(kms, "later") == end and lines(kms, "a deletion is scheduled")
+
+
+def test_a_key_that_is_deleted_under_a_slow_clock_keeps_its_week(kms, clock):
+    restart(kms, clock, time.time() - 30 * DAY)
+    schedule(kms, "later", WEEK)
+    kms.kill9()
+    restart(kms, clock, time.time())
+    assert date(kms, "later") - clock.now() == pytest.approx(WEEK, abs=120)
 
 
 @pytest.mark.parametrize("way", ["directory", "database file", "crash", "long stop"])
