@@ -44,6 +44,12 @@ extension AdminClient {
         if change == .delete, let present = try existing(name) { return present }
         var deleted: [Sobject] = try deletedObjects(where: [("name", name)])
         if deleted.isEmpty { deleted = try deletedObjects().filter { $0.kid == name.lowercased() } }
+        if deleted.isEmpty, change != .delete, try existing(name) == nil {
+            throw CommandFailure(
+                .notFound, "there is no object \"\(name)\", and kmsd keeps no deleted one of that name",
+                remedy: "See `kmsctl key list --deleted`. If the key was erased, a backup may still have it:"
+                    + " see \"Fetch one erased key\" in backup.md.")
+        }
         guard deleted.count > 1 else { return try deleted.first ?? key(name) }
         let choices: [String] = deleted.map { "\($0.keyID.text) (created at \($0.createdAt?.rfc3339 ?? "-"))" }
         throw CommandFailure(
