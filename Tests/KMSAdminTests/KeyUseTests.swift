@@ -28,14 +28,14 @@ struct KeyUseTests {
     @Test(arguments: gaps)
     func aFinalDeletionNeedsEveryServersReport(server: FleetTable.Server, listed: [String], cause: String?) {
         let use = KeyUse(users: [], servers: [server], listed: listed)
-        expect(refusal: cause) { try use.permitDeletion(of: "www", isFinal: true) }
-        expect(refusal: nil) { try use.permitDeletion(of: "www", isFinal: false) }
+        expect(refusal: cause) { try use.permit(.deletion, of: "www", needsProof: true) }
+        expect(refusal: nil) { try use.permit(.deletion, of: "www", needsProof: false) }
     }
 
     @Test(arguments: [true, false])
-    func aKeyInUseIsNotDeleted(isFinal: Bool) {
+    func aKeyInUseIsNotDeleted(needsProof: Bool) {
         let use = KeyUse(users: ["web1"], servers: [Self.server()], listed: [])
-        expect(refusal: "still use www: web1") { try use.permitDeletion(of: "www", isFinal: isFinal) }
+        expect(refusal: "still use www: web1") { try use.permit(.deletion, of: "www", needsProof: needsProof) }
     }
 
     @Test(arguments: [true, false])
@@ -81,6 +81,6 @@ struct KeyUseTests {
         kms.addCertificate("www-cert", chain)
         kms.script("GET " + FleetTable.path, status: 403)
         let use = try kms.client().use(of: kms.objects[0], allVersions: true)
-        expect(refusal: isSite ? "may still use" : nil) { try use.permitDeletion(of: "www", isFinal: true) }
+        expect(refusal: isSite ? "may still use" : nil) { try use.permit(.deletion, of: "www", needsProof: true) }
     }
 }

@@ -17,6 +17,8 @@ package struct ChainNotes: Codable, Equatable {
     package var predecessor: String?
     /// The fingerprint of an older key version's chain that is current instead of this one.
     package var replacedBy: String?
+    /// Whether its key is deleted. OpenBao has only one state for deleted and disabled keys.
+    package var isDeleted: Bool?
     package var site: SiteRecord?
     /// Whether another ACME client goes on renewing the web server's own file. Later chains do not inherit this.
     package var isSnapshot: Bool?

@@ -78,10 +78,13 @@ package struct FleetView {
         return site.standing(beside: machine.role == .server ? key.flatMap { inventory.keys[$0].chain } : nil)
     }
 
-    /// What the web servers have reported for a key.
+    /// What the web servers have reported for a key. They can still report a deleted one.
     package func servings(ofKey name: String) -> [FleetTable.Serving] {
-        guard let index = keyIndex[name] else { return [] }
-        return servings(of: machines.filter { $0.role == .server }) { $0 == index }
+        let servers: [Machine] = machines.filter { $0.role == .server }
+        guard let index = keyIndex[name] else {
+            return servings(of: servers) { $0 == nil }.filter { $0.site.key == name }
+        }
+        return servings(of: servers) { $0 == index }
     }
 
     /// - Parameter host: nil for all hosts of the app.

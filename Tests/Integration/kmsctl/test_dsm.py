@@ -62,10 +62,10 @@ site list --group shop --state none
 status --quiet --state none
 key disable a --yes --all-versions
 key enable a --all-versions
-key update a --manageable --add-operations VERIFY --no-export
+key update a --manageable --add-operations VERIFY --no-export --yes
 key update pss --add-operations DECRYPT
 key rotate a --yes
-key revoke d --compromised --yes --all-versions
+key revoke d --compromised --force --yes --all-versions
 key list --group shop --all
 key show a --public-key
 key reference a --output {folder}/reference

@@ -72,7 +72,7 @@ def test_stopping_a_key_names_its_servers(admin, kms, fleet, stop):
     old = kms.json("key", "show", site.key)["kid"]
     admin.done("cert", "request", site.key)
     new = kms.json("key", "rotate", site.key)["kid"]
-    force = ["--force"] if stop == "delete" else []
+    force = ["--force"] if stop != "disable" else []
     notes = admin.done("key", stop, old, "--yes", *force).err
     assert web1.name in notes and web2.name not in notes and ("was last used" in notes or stop == "disable")
     assert "still use" not in admin.done("key", stop, new, "--yes").err

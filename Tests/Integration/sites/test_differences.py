@@ -217,7 +217,7 @@ def test_a_rollback_offers_no_return_to_a_revoked_certificate(renewed):
     web.cert("renew", "--force")
     web.kms.run_kmsctl("key", "rotate", web.key, "--yes")
     web("sync")
-    web.cert("revoke", "--yes")
+    web.cert("revoke", "--yes", "--force")
     output = web.cert("rollback")
     assert "returns to an imported key" in output and "--serial" not in output
 
@@ -265,7 +265,7 @@ class Events:
 
     def revoke(self):
         self.web.cert("renew", "--force")
-        yield self.web.cert("revoke", "--yes")
+        yield self.web.cert("revoke", "--yes", "--force")
 
     def disable_key(self):
         yield self.web.kms.run_kmsctl("key", "disable", self.web.key, "--yes")

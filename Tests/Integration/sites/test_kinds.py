@@ -344,7 +344,7 @@ def test_roll_back(server):
 
 def test_revoke(server):
     wrong = json.loads(server(f"kmsctl cert list {SITE} --json"))[0]["serial"]
-    command = code_block("emergencies.md", "cert revoke --site").strip().replace("HEX", wrong) + " --yes"
+    command = code_block("emergencies.md", "cert revoke --site").strip().replace("HEX", wrong) + " --yes --force"
     if not server.renews:
         assert "no ACME account" in server(command, code=2)
         return
@@ -352,7 +352,7 @@ def test_revoke(server):
     with IsolatedHost(server.machine)._network():
         assert server.pebble.status(int(wrong, 16))["Status"] == "Revoked"
     assert "it is revoked" in server(f"kmsctl cert rollback {SITE} --serial {wrong}", code=1)
-    server(f"kmsctl cert renew {SITE} --force; kmsctl cert revoke {SITE} --yes")
+    server(f"kmsctl cert renew {SITE} --force; kmsctl cert revoke {SITE} --yes --force")
     for command in ("nginx status", "nginx check", "doctor"):
         assert "[revoked]" in server(f"kmsctl {command}", code=2)
     server(server.status(code=2)["remedy"].split("`")[1])

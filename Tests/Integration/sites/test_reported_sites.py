@@ -65,7 +65,7 @@ def test_an_engine_key(web):
     web("sync")
     assert reported(web)["key-disabled"] == [OWN] and web.doctor().returncode != 0
     assert "key-disabled" in web("status", code=1)
-    assert f'these servers still use "{key}"' in output_of(web.kms.run_kmsctl("key", "revoke", key, "--yes"))
+    assert f'these servers still use "{key}"' in output_of(web.kms.run_kmsctl("key", "revoke", key, "--yes", "--force"))
 
 
 def test_a_run_that_ends_early(web):

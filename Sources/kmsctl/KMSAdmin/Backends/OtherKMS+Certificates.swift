@@ -96,6 +96,22 @@ extension OtherKMS {
         try set(newest.chain, of: newest.key)
     }
 
+    /// Takes a soft-deleted key's site out of all lists, or brings it back. A chain that is damaged stays as it is.
+    func markChain(ofKey name: String, isDeleted: Bool) throws {
+        guard storesChains, case let known = try chainsByVersion(name), var newest = try? known.newestCertified(),
+            (newest.chain.notes.isDeleted == true) != isDeleted
+        else { return }
+        newest.chain.notes.isDeleted = isDeleted ? true : nil
+        try set(newest.chain, of: newest.key)
+    }
+
+    /// Whether the key is that of a site that was removed, and not only disabled.
+    package func hasDeletedChain(ofKey name: String) throws -> Bool {
+        guard storesChains else { return false }
+        let known: VersionChains = try chainsByVersion(name)
+        return (try? known.newestCertified())?.chain.notes.isDeleted == true
+    }
+
     package func version(ofKey name: String, for chain: CertificateChain) throws -> Sobject? {
         try chainsByVersion(name).versions.last(where: chain.isFor)
             ?? existing(name).flatMap { chain.isFor($0) ? $0 : nil }

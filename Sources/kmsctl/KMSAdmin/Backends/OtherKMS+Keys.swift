@@ -143,10 +143,12 @@ extension OtherKMS: KeyManager {
 
     package func apply(_ change: KeyChange, to key: KeyTarget) throws -> Sobject? {
         switch change {
-        case .disable, .enable:
-            try administer { try $0.setEnabled(change == .enable, wholeKey: key.id, deadline: deadline) }
-        case .softDelete: try administer { try $0.setEnabled(false, wholeKey: key.id, deadline: deadline) }
-        case .restore: try administer { try $0.setEnabled(true, wholeKey: key.id, deadline: deadline) }
+        case .disable, .softDelete:
+            try administer { try $0.setEnabled(false, wholeKey: key.id, deadline: deadline) }
+            if change == .softDelete { try markChain(ofKey: key.id, isDeleted: true) }
+        case .enable, .restore:
+            try administer { try $0.setEnabled(true, wholeKey: key.id, deadline: deadline) }
+            try markChain(ofKey: key.id, isDeleted: false)
         case .delete: try administer { try $0.delete(wholeKey: key.id, deadline: deadline) }
         case .revoke where storesChains && backend.administration?.keyName(ofVersion: key.id) != nil:
             try administer { try $0.retire(through: KeyID(key.id), deadline: deadline) }
@@ -154,6 +156,31 @@ extension OtherKMS: KeyManager {
             throw CommandFailure(.refused, "this KMS does not support the change", remedy: "Use `kmsctl key disable`.")
         }
         return nil
+    }
+
+    /// Gives the name of a removed site to a new version, because OpenBao cannot free it without erasing the key.
+    package func replaceDeletedKey(_ old: Sobject) throws {
+        let name: String = name(of: old)
+        guard !old.keyOps.contains(.export) else {
+            throw CommandFailure(
+                .refused, "a removed site had the exportable key \"\(name)\", so a new version would be exportable too",
+                remedy:
+                    "Choose another name with --key, or erase that key: `kmsctl key delete --now \(name.shellWord)`.")
+        }
+        do {
+            try administer { try $0.setEnabled(true, wholeKey: name, deadline: deadline) }
+        } catch var failure as CommandFailure where failure.cause == .denied {
+            failure.message = "a removed site had the key \"\(name)\": \(failure.message)"
+            failure.remedy = "Run this command as the administrator, or choose another name with --key."
+            throw failure
+        }
+        do {
+            _ = try administer { try $0.rotate(wholeKey: name, deadline: deadline) }
+            if !old.enabled { try administer { try $0.retire(through: old.keyID, deadline: deadline) } }
+        } catch {
+            if !old.enabled { try? administer { try $0.setEnabled(false, wholeKey: name, deadline: deadline) } }
+            throw error
+        }
     }
 
     package func sign(_ input: [UInt8], with algorithm: SigningAlgorithm, key: Sobject) throws -> [UInt8] {

@@ -31,6 +31,7 @@ package struct VersionChains {
 
     package func current() throws -> CertificateChain? {
         let newest: CertificateChain? = try newestCertified()?.chain
+        guard newest?.notes.isDeleted != true else { return nil }
         guard let wanted = newest?.notes.replacedBy else { return newest }
         guard wanted != Self.nothing else { return nil }
         // The history matters if a second replacement was interrupted between its two requests.

@@ -38,7 +38,7 @@ package struct GroupContents {
                 sites.append(
                     StoredSite(key: name, groupID: key.groupID, chain: chain, storedAt: object?.createdAt?.seconds))
             } catch let failure as CommandFailure where !failure.endsRun {
-                damaged.append((name, failure))
+                if key.state != .deleted { damaged.append((name, failure)) }
             }
         }
     }

@@ -13,6 +13,23 @@ package enum KeyUse: Equatable {
     /// No server of this KMS ever reports.
     case neverReported
 
+    /// A step that needs the proof that no server is affected.
+    package enum Step {
+        case deletion, keyRevocation, certificateRevocation
+
+        fileprivate var remedy: String {
+            switch self {
+            case .deletion: "Remove its server block or its other uses there, and run `kmsctl nginx sync`."
+            case .keyRevocation:
+                "Replace the key, or remove its uses there, and run `kmsctl nginx sync`. For a stolen key, add --compromised."
+                    + " `kmsctl key disable` stops a key reversibly."
+            case .certificateRevocation:
+                "Replace it with `kmsctl cert renew --force`, run `kmsctl nginx sync` there, and revoke it with --serial."
+                    + " To revoke it while it is served, add --force."
+            }
+        }
+    }
+
     /// - Parameters:
     ///   - servers: the machines of the key's group.
     ///   - listed: further servers that have a credential for that group.
@@ -41,20 +58,20 @@ package enum KeyUse: Equatable {
         return server.problem.map { "\(server.name) reports a problem (\($0))" }
     }
 
-    /// Refuses a deletion that would stop a site, or a final one that might.
-    package func permitDeletion(of title: String, isFinal: Bool) throws {
+    /// Refuses a step that would stop a site.
+    ///
+    /// - Parameter needsProof: also refuses it if a server's use is unknown.
+    package func permit(_ step: Step, of title: String, needsProof: Bool = true) throws {
         switch self {
         case .used(let users):
             throw CommandFailure(
-                .refused, "these servers still use \(title): \(Output.firstFew(users))",
-                remedy:
-                    "Remove its server block or its other uses there, and run `kmsctl nginx sync`."
-            )
-        case .unknown(let cause) where isFinal:
+                .refused, "these servers still use \(title): \(Output.firstFew(users))", remedy: step.remedy)
+        case .unknown(let cause) where needsProof:
+            let verb: String = step == .deletion ? "delete" : "revoke"
             throw CommandFailure(
                 .refused, "servers may still use \(title): \(cause)",
                 remedy: "Check `kmsctl server list`. Run `kmsctl nginx sync` on each server, and"
-                    + " `kmsctl server remove` for a retired one. To delete it without that proof, add --force."
+                    + " `kmsctl server remove` for a retired one. To \(verb) it without that proof, add --force."
             )
         case .unknown, .unused, .neverReported: return
         }
@@ -62,6 +79,38 @@ package enum KeyUse: Equatable {
 }
 
 extension KeyManager {
+    /// Refuses to delete or revoke what servers use, or might. A forced step only names those servers.
+    package func permit(_ step: KeyUse.Step, of targets: [KeyTarget], isForced: Bool) throws {
+        guard !isForced else { return targets.compactMap(serversNotice).forEach(Output.note) }
+        for target in targets where target.isAltered { try use(of: target).permit(step, of: target.name) }
+    }
+
+    func use(of target: KeyTarget) throws -> KeyUse {
+        guard storesChains else { return .neverReported }
+        if target.isDeleted, let client = self as? AdminClient {
+            let path: String = client.path(ofKey: target.id) + "?show_deleted=true"
+            return try use(of: client.get(path, doing: "looking up the key", as: Sobject.self), allVersions: false)
+        }
+        guard let key = try existing(target.id) else { return .neverReported }
+        // Transit changes a key by its name, with all versions.
+        return try use(of: key, allVersions: key.kid != target.id)
+    }
+
+    /// Whether servers send this certificate to their clients.
+    package func use(of chain: CertificateChain, ofKey name: String, isCurrent: Bool) throws -> KeyUse {
+        guard storesChains, let key = try existing(name) else { return .neverReported }
+        do {
+            if let servers = try reportedServers(ofGroup: key.groupID), let servings = try servings(ofKey: name) {
+                let serial: String = ServerReport.bounded(chain.serial)
+                var users: [String] = servings.filter { ($0.site.serial ?? serial) == serial }.map(\.title)
+                if isCurrent { users += try unmanagedUsers(of: key, allVersions: false, among: servers) }
+                return KeyUse(users: users, servers: servers, listed: try serversWithRoles() ?? [])
+            }
+        } catch let failure as CommandFailure where failure.isRefusal {}
+        // A server that renews by itself sees no reports, and must be able to revoke what it has replaced.
+        return isCurrent ? try use(of: key, allVersions: true) : .neverReported
+    }
+
     /// - Parameter allVersions: false for only this version of the key.
     package func use(of key: Sobject, allVersions: Bool) throws -> KeyUse {
         guard storesChains else { return .neverReported }

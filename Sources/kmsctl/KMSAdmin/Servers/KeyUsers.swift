@@ -11,8 +11,8 @@ extension KeyManager {
     ///
     /// It never fails, because an incident must not wait for reports.
     package func serversNotice(of target: KeyTarget) -> String? {
-        guard storesChains, let key = try? existing(target.id), key.isPrivateKey else { return nil }
-        switch try? use(of: key, allVersions: key.kid != target.id) {
+        guard storesChains, target.isDeleted || (try? existing(target.id))?.isPrivateKey == true else { return nil }
+        switch try? use(of: target) {
         case .used(let users):
             return
                 "these servers still use \"\(target.name)\", and their handshakes will fail: \(Output.firstFew(users))"

@@ -190,7 +190,9 @@ package struct SiteAddition {
         let hasSize = wanted.keySize == nil || wanted.keySize == key.keySize
         guard key.objType != wanted.objType || key.ellipticCurve != wanted.ellipticCurve || !hasSize else { return }
         var remedy = "Omit --key-type: a site keeps the size of its key."
-        if key.objType != wanted.objType {
+        if key.state == .deleted {
+            remedy = "Choose another name with --key, or erase that key: `kmsctl key delete --now \(name.shellWord)`."
+        } else if key.objType != wanted.objType {
             remedy =
                 "To give the site a second key, add --key \(name.prefix(44))-\(wanted.objType == .rsa ? "rsa" : "ec")."
         }
@@ -298,7 +300,11 @@ package struct SiteAddition {
                 throw CommandFailure(
                     .refused, "the key \"\(name)\" exists in another group", remedy: "Choose another name with --key.")
             }
-            if options.key == nil { try kms.checkOrigin(of: old, stored: nil) }
+            if let transit = kms as? OtherKMS, try transit.hasDeletedChain(ofKey: name) {
+                try transit.replaceDeletedKey(old)
+            } else if options.key == nil {
+                try kms.checkOrigin(of: old, stored: nil)
+            }
         } else {
             var request = options.material ?? SobjectRequest()
             if options.material == nil {

@@ -99,7 +99,17 @@ final class SlotView {
         return listing
     }
 
+    /// Nil also for the key of a removed site, which OpenBao still lists.
     func object(_ name: String) throws -> Sobject? {
+        let object: Sobject? = try storedObject(name)
+        guard object?.state == .deleted, let kms = try kms() as? OtherKMS, try kms.hasDeletedChain(ofKey: name) else {
+            return object
+        }
+        readKeys.insert(name)
+        return nil
+    }
+
+    private func storedObject(_ name: String) throws -> Sobject? {
         if let listing = try listing.get() { return listing.byName[name] }
         let object = try kms().existing(name)
         if object == nil { readKeys.insert(name) }

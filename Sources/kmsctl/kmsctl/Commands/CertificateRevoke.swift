@@ -12,7 +12,7 @@ struct CertificateRevoke: ParsableCommand {
         CommandConfiguration(
             commandName: "revoke", abstract: "Revoke a key's certificate at the ACME CA.",
             discussion: """
-                The default is the current certificate, which the next renewal then replaces. To avoid an outage, \
+                The default is the current certificate, which the next renewal then replaces. If web servers use it, \
                 renew and deploy first, and revoke with --previous. Without lego's options after "--", kmsctl uses \
                 those of the adopted site.
                 """)
@@ -37,6 +37,8 @@ struct CertificateRevoke: ParsableCommand {
     @OptionGroup var choice: CertificateChoice
     @Option(help: "Reason for the CA.")
     var reason: Reason = .unspecified
+    @Flag(help: "Revoke a certificate although web servers use it, or might. --reason keyCompromise implies it.")
+    var force: Bool = false
     @Flag(help: "Do not ask for confirmation.")
     var yes: Bool = false
     @OptionGroup var directory: StateOption
@@ -61,6 +63,10 @@ struct CertificateRevoke: ParsableCommand {
         let state = try subject.revocations
         let isChanged: Bool = !state.isConfirmedRevoked(chain)
         if isChanged {
+            if !force, reason != .keyCompromise, !state.isRevoked(chain) {
+                try subject.withKMS(.read) { try $0.use(of: chain, ofKey: name, isCurrent: isCurrent) }
+                    .permit(.certificateRevocation, of: "serial \(chain.serial) of \(name)")
+            }
             if !yes, !state.isRevoked(chain) {
                 let confirmation = Confirmation(verb: "revoke")
                 try confirmation.requireTerminal()

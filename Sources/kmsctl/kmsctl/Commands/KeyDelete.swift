@@ -72,20 +72,11 @@ struct KeyDelete: ParsableCommand {
         }
     }
 
-    private func requireUnused(_ target: KeyTarget, in kms: any KeyManager) throws {
-        guard kms.storesChains, let key = try kms.existing(target.id) else { return }
-        // Transit deletes a key by its name, with all versions.
-        try kms.use(of: key, allVersions: key.kid != target.id).permitDeletion(of: target.name, isFinal: true)
-    }
-
     private func run(_ change: KeyChange, in kms: any KeyManager, when: String) throws {
         try versions.run(change, keys: names, in: kms, options) { keys in
-            if !isTrial, !force { try keys.forEach { try requireUnused($0, in: kms) } }
-            let things = try keys.map { key in
-                let notices =
-                    key.isDeleted
-                    ? [] : [kms.serversNotice(of: key), try kms.deletionNotice(of: key)].compactMap(\.self)
-                let notice: String? = notices.isEmpty ? nil : notices.joined(separator: "; ")
+            try kms.permit(.deletion, of: keys, isForced: isTrial || force)
+            let things: [Deletion] = try keys.map { key in
+                let notice: String? = key.isDeleted ? nil : try kms.deletionNotice(of: key)
                 return Deletion(kind: "key", id: key.id, name: key.name, path: "", idKey: "kid", notice: notice)
             }
             try deletion.confirm(things, when: when, options)

@@ -120,8 +120,10 @@ extension KeyCommand {
 
         @OptionGroup var key: NamedKey
         @OptionGroup var versions: VersionsOption
-        @Flag(help: "Mark the key as compromised instead of deactivated.")
+        @Flag(help: "Mark the key as compromised instead of deactivated, even if web servers use it.")
         var compromised: Bool = false
+        @Flag(help: "Revoke a key although web servers use it, or might.")
+        var force: Bool = false
         @Flag(name: .shortAndLong, help: "Revoke without confirmation. Required if standard input is not a terminal.")
         var yes: Bool = false
 
@@ -134,8 +136,8 @@ extension KeyCommand {
             defer { client.close() }
             let change = KeyChange.revoke(isCompromised: compromised)
             try versions.run(change, keys: [key.name], in: client, key.options) { keys in
+                try client.permit(.keyRevocation, of: keys, isForced: compromised || force)
                 if !yes || !key.options.json {
-                    keys.compactMap(client.serversNotice).forEach(Output.note)
                     // A failed lookup must not hold up a revocation.
                     keys.compactMap { try? (client as? AdminClient)?.usageNotice(of: $0) }.forEach(Output.note)
                 }

@@ -3,6 +3,7 @@ import ArgumentParser
 import CommandSupport
 import FortanixAPI
 import KMSAdmin
+import KMSBackend
 import KMSModel
 
 struct KeyUpdate: ParsableCommand {
@@ -24,6 +25,9 @@ struct KeyUpdate: ParsableCommand {
     @OptionGroup var management: ManagementOption
     @Flag(help: "Remove EXPORT from the key, with kmsd or Fortanix DSM. The API cannot add it again.")
     var noExport: Bool = false
+    @Flag(
+        name: .shortAndLong, help: "Remove EXPORT without confirmation. Required if standard input is not a terminal.")
+    var yes: Bool = false
 
     func validate() throws {
         guard addOperations != nil || management.manageable || noExport else {
@@ -33,6 +37,7 @@ struct KeyUpdate: ParsableCommand {
             throw ValidationError(
                 "EXPORT cannot be added. To move kmsd's keys, run `kmsd allow-export` on its machine.")
         }
+        if noExport, !yes { try Confirmation(verb: "change").requireTerminal() }
     }
 
     func run() throws {
@@ -56,6 +61,12 @@ struct KeyUpdate: ParsableCommand {
                 .refused, "only kmsd and Fortanix DSM can remove EXPORT from a key", remedy: "Replace the key instead.")
         }
         guard object.keyOps.contains(.export) else { return object }
+        if !yes {
+            if let lastUse = try client.usageNotice(of: KeyTarget(id: object.keyID.text, name: key.name)) {
+                Output.note(lastUse)
+            }
+            try Confirmation(verb: "change").ask("Remove EXPORT from key \(key.name) permanently? Agents then lose it.")
+        }
         return try client.removeExport(from: object)
     }
 }

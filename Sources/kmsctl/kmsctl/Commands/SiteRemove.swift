@@ -14,7 +14,7 @@ struct SiteRemove: ParsableCommand {
         CommandConfiguration(
             commandName: "remove", abstract: "Delete a site's keys and certificates from the KMS.",
             discussion:
-                "Remove its server block first. With kmsd, you can restore the objects for seven days. With other KMSs, the deletion is final. Without a login, a server that renews by itself deletes only its own files, and says how to delete the key."
+                "Remove its server block first. With kmsd, you can restore the objects for seven days. OpenBao keeps them until `kmsctl key delete --now`. With Vault and Fortanix DSM, the deletion is final. Without a login, a server that renews by itself deletes only its own files, and says how to delete the key."
         )
     }
 
@@ -73,12 +73,26 @@ struct SiteRemove: ParsableCommand {
         let hosts = site?.chain.siteNames ?? [name]
         let title = hosts.joined(separator: ", ")
         if let site { fleet.syncThisMachine(for: site) }
-        let isRecoverable: Bool = try kms.recovery(ofKey: key) == .scheduledDeletion
-        try checkUnused(key, title: title, isFinal: !isRecoverable, kms)
+        let recovery: KeyRecovery = try kms.recovery(ofKey: key)
+        try checkUnused(key, title: title, needsProof: recovery != .scheduledDeletion, kms)
         let hazards = FileUsers.warnings(aboutSitesOf: [key])
         if deletion.yes, !force, !hazards.isEmpty { throw CommandFailure(hazards: hazards, acceptedBy: "--force") }
         hazards.forEach(Output.note)
-        let change: KeyChange = isRecoverable ? .scheduleDeletion(seconds: ScheduledDeletion.defaultDelay) : .delete
+        let (change, when, outcome): (KeyChange, String, String) =
+            switch recovery {
+            case .scheduledDeletion:
+                (
+                    .scheduleDeletion(seconds: ScheduledDeletion.defaultDelay), ", and erase it in 7 days",
+                    "kmsd erases them in 7 days. Until then, this undoes it:"
+                )
+            case .softDeletion:
+                (
+                    .softDelete, "",
+                    "OpenBao keeps them until `kmsctl key delete --now \(key.shellWord)`. This undoes it:"
+                )
+            case .byProvider, .impossible: (.delete, " for ever", "The deletion is final.")
+            }
+        let isRecoverable: Bool = change != .delete
         // The chain is last, so that a repeat finds an interrupted removal.
         let names: [String] = [key, kms.certificateName(ofKey: key) ?? key].unique
         let present: [String] = try names.filter { try kms.existing($0) != nil }
@@ -86,7 +100,7 @@ struct SiteRemove: ParsableCommand {
         let objects = present.map { "\"\($0)\"" }.joined(separator: " and ") + ", with all versions"
         try deletion.confirm(
             [Deletion(kind: "the site", id: objects, name: title, path: "", idKey: "")],
-            when: isRecoverable ? ", and erase it in 7 days" : " for ever", options)
+            when: when, options)
         var result = Result(name: name, key: key, names: hosts, recoverable: isRecoverable)
         for plan in plans {
             let done: KeyChangeResult = try fleet.kms().apply(change, following: plan)
@@ -101,9 +115,7 @@ struct SiteRemove: ParsableCommand {
         }
         try Output.show(result, changed: true, asJSON: options.json) {
             let undo: [String] = names.map { "  kmsctl key restore \($0.shellWord) --all-versions" }
-            let rest: [String] =
-                isRecoverable
-                ? ["kmsd erases them in 7 days. Until then, this undoes it:"] + undo : ["The deletion is final."]
+            let rest: [String] = [outcome] + (isRecoverable ? undo : [])
             return (["Removed the keys and certificates of \(title): \(objects). No certificate was revoked."] + rest)
                 .printableText
         }
@@ -123,10 +135,10 @@ struct SiteRemove: ParsableCommand {
         }
     }
 
-    private func checkUnused(_ name: String, title: String, isFinal: Bool, _ kms: any KeyManager) throws {
+    private func checkUnused(_ name: String, title: String, needsProof: Bool, _ kms: any KeyManager) throws {
         guard let key = try kms.existing(name) else { return }
         let use = try kms.use(of: key, allVersions: true)
-        if !force { try use.permitDeletion(of: title, isFinal: isFinal) }
+        if !force { try use.permit(.deletion, of: title, needsProof: needsProof) }
         switch use {
         case .unused: break
         case .used(let users): Output.note("handshakes for \(title) will fail on \(Output.firstFew(users))")

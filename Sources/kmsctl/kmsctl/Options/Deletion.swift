@@ -36,7 +36,7 @@ struct DeletionOptions: ParsableArguments {
 
     /// - Throws: `.refused` when the answer is no.
     func confirm(_ things: [Deletion], when: String, _ options: ConnectionOptions) throws {
-        if !options.json { for notice in things.compactMap(\.notice) { Output.note(notice) } }
+        if !options.json || !yes { for notice in things.compactMap(\.notice) { Output.note(notice) } }
         guard !yes else { return }
         try Confirmation(verb: "delete").ask("Delete \(things.map(\.label).joined(separator: ", "))\(when)?")
     }

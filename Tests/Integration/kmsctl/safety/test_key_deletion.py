@@ -29,6 +29,33 @@ def test_a_served_key_needs_force_unless_an_hour_is_left_to_undo_it(admin, refus
     assert served not in [item["name"] for item in group.objects()]
 
 
+def test_a_deleted_key_that_is_still_served_is_erased_only_by_force(admin, refused, served):
+    admin.done("key", "delete", served, "--yes", "--after", "1h")
+    refused("still use", "key", "delete", served, "--yes", "--now")
+    assert "still use" in admin.done("key", "delete", served, "--yes", "--now", "--force", "--json").err
+    assert refused('a backup may still have it: see "Fetch one erased key"', "key", "restore", served).code == 5
+
+
+@pytest.mark.parametrize("option", ["--force", "--compromised"])
+def test_a_served_key_is_revoked_only_by_force_or_as_compromised(admin, refused, served, option):
+    for name in (served, f"{served}-cert"):
+        refused("still use", "key", "revoke", name, "--yes", "--json")
+    assert "still use" in admin.done("key", "revoke", served, "--yes", "--json", option).err
+    assert not admin.done("key", "revoke", served, "--yes", "--json").json["changed"]
+
+
+def test_a_served_certificate_is_revoked_only_by_force(admin, refused, served, absent_ca):
+    refused("still use", "cert", "revoke", served, "--yes", *absent_ca)
+    for options in (["--force"], ["--reason", "keyCompromise"]):
+        assert "still use" not in admin("cert", "revoke", served, "--yes", *options, *absent_ca).all
+
+
+def test_export_is_removed_only_after_a_yes(admin, refused, group):
+    admin.done("key", "generate", key := group.own("exported"), "--type=ec", "--exportable", "--group", group.name)
+    refused("Use --yes", "key", "update", key, "--no-export")
+    assert "EXPORT" not in admin.done("key", "update", key, "--no-export", "--yes").out
+
+
 def test_a_served_site_needs_force_and_can_be_restored_for_a_week(admin, refused, group, served):
     refused("still use", "site", "remove", served, "--yes")
     refused("is only one name of the site", "site", "remove", f"shop.{group.host(served)}", "--yes", "--force")

@@ -359,6 +359,28 @@ def test_a_final_deletion_needs_every_servers_report(group, admin, web):
     assert "Removed" in admin("site", "remove", HOST, "--yes")
 
 
+def test_a_removed_sites_name_serves_again(group, admin):
+    admin.node = leader_of(admin)
+    web = group.add_certbot_server()
+    group.set_up_renewer()
+    group.balance()
+    group.join(web)
+    file, served = web.root / "kms/shop-example-com.pem", []
+    for _ in range(2):
+        admin("site", "add", SHOP, "--wait=1s", code=3)
+        group.sync()
+        group.admin("site", "add", SHOP, group.state)
+        web.add_site(SHOP, (file, file))
+        web("sync")
+        served.append(web.served(SHOP).public_key())
+        (web.root / "sites" / SHOP).unlink()
+        web("sync")
+        admin("site", "remove", SHOP, "--yes")
+        assert "the administrator has removed" in web("sync") and not file.exists()
+        assert SHOP not in group.admin("renewer", "run", group.state) + admin("site", "list") + web("status")
+    assert served[0] != served[1]
+
+
 def test_a_server_gets_all_nodes_or_a_warning(admin, cluster):
     add = ("server", "add", f"{admin.group}-web", "--group", admin.group)
     admin.node = cluster.leader()

@@ -308,7 +308,7 @@ def test_lego_has_its_own_user_and_gets_the_files_that_are_named(reader):
     variables = "EXEC_PATH=/root/dns\nEXEC_POLLING_INTERVAL=1\nEXEC_SEQUENCE_INTERVAL=1\nZONE_TOKEN_FILE=/root/token\n"
     reader.machine.write("/etc/kms-pkcs11/renewer.conf", variables, "600")
     reader.shell(f"{SETUP} -- --dns exec --dns.resolvers {reader.pebble.dns} --dns.disable-cp")
-    reader.shell(f"kmsctl site add dns.example.com; kmsctl cert revoke dns.example.com --yes; {RUN}")
+    reader.shell(f"kmsctl site add dns.example.com; kmsctl cert revoke dns.example.com --yes --force; {RUN}")
     assert "inactive, revoked" in reader.shell("kmsctl cert list dns.example.com")
     reader.shell("! ls /tmp/kmsctl-lego-*")
 
