@@ -1,6 +1,7 @@
 """Sites & Servers: a real kmsd's judgement of simulated reports, in lists, details and dialogs."""
 
 import base64
+import json
 import re
 import shlex
 from contextlib import closing
@@ -141,6 +142,33 @@ def test_dialogs_name_the_servers_of_a_version(visitor, kms, other):
         if action == "Revoke…":
             visitor.inspect("fleet-revoke")
         expect_users("ahead", "behind")
+
+
+@pytest.mark.parametrize("action", ["Revoke…", "Destroy the key…", "Delete now…"])
+def test_a_final_step_for_a_served_key_needs_a_second_decision(visitor, kms, other, action):
+    page, button = visitor.page, re.split("[ …]", action)[0]
+    site = other.add_site(f"{button.lower()}.example.com", renewal="manual")
+    other.add_server(server := f"web-{button}").report()
+    kid = kms.ask("POST", "/crypto/v1/keys/info", {"name": site.key})["kid"]
+    if button == "Delete":
+        kms.ask("POST", f"/crypto/v1/keys/{kid}/scheduled_deletion")
+
+    def state() -> tuple[int, bool]:
+        status, body = kms.send("GET", f"/crypto/v1/keys/{kid}?show_deleted=true")
+        return status, status == 200 and json.loads(body)["state"] == "Active"
+
+    before = state()
+    visitor.go(f"keys/{kid}", site.key)
+    visitor.act(site.key, action)
+    if button != "Revoke":
+        page.get_by_label("Type the name to confirm").fill(site.key)
+    visitor.click(button)
+    expect(page.get_by_text(f"These servers still use it: {server}.")).to_be_visible()
+    assert state() == before
+    page.get_by_label("Continue even if handshakes fail").check()
+    visitor.click(button)
+    expect(page.locator("dialog")).to_have_count(0)
+    assert state() != before
 
 
 def test_a_key_can_be_disabled_without_the_reports(visitor, kms, other):

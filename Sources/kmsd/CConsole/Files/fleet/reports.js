@@ -43,6 +43,8 @@ import { ask } from "../api.js";
  * @property {string} [version]
  * @property {number} [last_report]
  * @property {boolean} is_silent
+ * @property {boolean} [predates_restore]
+ * @property {string[]} [unmanaged_keys]  the digests of the public keys that it uses outside its sites
  * @property {Counts} sites
  * @property {number} [not_after]
  * @property {string} [problem]

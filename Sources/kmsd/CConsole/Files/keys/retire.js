@@ -6,6 +6,7 @@ import { h } from "../dom.js";
 import { field, notify, select } from "../parts.js";
 import { dependents } from "./lastuse.js";
 import { stillUsable, versionScope } from "./scope.js";
+import { useGuard } from "./site.js";
 import { otherVersions, versionName } from "./versions.js";
 
 /** @typedef {import("../pages/keys.js").SecurityObject} SecurityObject */
@@ -46,14 +47,16 @@ export const canRevoke = (object) => !isDeleted(object) && !["Destroyed", "Compr
 /** @param {SecurityObject} object @param {() => unknown} changed */
 export async function revoke(object, changed) {
   const scope = await versionScope(object, "Revoke", canRevoke);
+  const guard = useGuard(object);
   dialog(`Revoke “${versionName(object)}”?`, [
     await dependents(object),
     h("p", {}, object.obj_type === "CERTIFICATE" ? "This deactivates the certificate in the KMS. Clients trust it until it expires or your CA revokes it."
       : "A revoked key can no longer sign or encrypt. It can still verify and decrypt."),
     field("Reason", select({ name: "code" }, [["Superseded", "Superseded"], ["CessationOfOperation", "No longer needed"],
       ["KeyCompromise", "Key compromised"], ["PrivilegeWithdrawn", "Privilege withdrawn"], ["Unspecified", "Unspecified"]])),
-    scope.element,
+    scope.element, guard.element,
   ], { action: "Revoke", danger: true, async submit(form) {
+    if (form.get("code") !== "KeyCompromise") await guard.check(scope.isAll());
     notify(`${await scope.apply((one) => ask("POST", `${path(one)}/revoke`, { body: { code: form.get("code") } }))} was revoked.`);
     changed();
   } });
@@ -104,14 +107,21 @@ export async function scheduleDeletion(object, changed) {
 }
 
 /**
- * The notice before a step that applies to only one version.
+ * The question before a step that erases one version.
  * @param {SecurityObject} object
+ * @param {Omit<Parameters<typeof deletion>[0], "name" | "notice">} step
  */
-const finalNotice = async (object) => h("div", { class: "fields" }, await dependents(object), stillUsable(await otherVersions(object)));
+async function erasure(object, step) {
+  const guard = useGuard(object);
+  const facts = isDeleted(object) ? [] : [await dependents(object), stillUsable(await otherVersions(object))];
+  deletion({ ...step, name: versionName(object), notice: h("div", { class: "fields" }, ...facts, guard.element), async remove() {
+    await guard.check();
+    await step.remove();
+  } });
+}
 
 /** @param {SecurityObject} object */
-export const deleteNow = async (object) => deletion({
-  name: versionName(object), notice: isDeleted(object) ? undefined : await finalNotice(object),
+export const deleteNow = (object) => erasure(object, {
   sentence: "This skips the waiting period, and cannot be undone.",
   async remove() {
     await ask("DELETE", `${path(object)}?now=true`);
@@ -121,8 +131,8 @@ export const deleteNow = async (object) => deletion({
 });
 
 /** @param {SecurityObject} object @param {() => unknown} changed */
-export const destroy = async (object, changed) => deletion({
-  name: versionName(object), action: "Destroy", notice: await finalNotice(object),
+export const destroy = (object, changed) => erasure(object, {
+  action: "Destroy",
   instead: object.enabled ? { title: "Disable instead", act: () => setEnabled(object, false, changed) } : undefined,
   sentence: `The ${noun(object)} stops working immediately, and is erased permanently after seven days. The object's name and history are kept.`,
   async remove() {

@@ -31,6 +31,7 @@ export async function versionScope(object, verb, applies) {
   const done = new Set();
   return {
     element: others.length > 0 && h("div", { class: "fields" }, stillUsable(others), h("label", { class: "check" }, all, `${verb} all versions`)),
+    isAll: () => all.checked,
 
     /**
      * Changes each chosen version, even if another one fails. Returns the subject of the success message.

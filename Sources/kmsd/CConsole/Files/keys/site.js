@@ -2,7 +2,7 @@
 // A key as a site: its row in the table of who serves what, and the servers that use it.
 import { ask } from "../api.js";
 import { bytes, hex } from "../certificate.js";
-import { h } from "../dom.js";
+import { h, put } from "../dom.js";
 import { expiry } from "../fleet/cells.js";
 import { awaitsCertificate, fleetTable, reportedTime, servings, siteAddress } from "../fleet/reports.js";
 import { name } from "../parts.js";
@@ -18,6 +18,9 @@ const isPrivateKey = (object) => Boolean(object.pub_key) && !object.public_only 
 
 /** @param {SecurityObject} object */
 const isChain = (object) => object.obj_type === "CERTIFICATE" && object.name.endsWith(chainSuffix) && isUsable(object);
+
+/** @param {SecurityObject} key */
+const digestOf = async (key) => hex(new Uint8Array(await crypto.subtle.digest("SHA-256", bytes(key.pub_key ?? ""))));
 
 /**
  * The name of a stored chain's key, or of a listed key whose stored certificate is for an older version.
@@ -81,7 +84,7 @@ function serverNames(claim, users) {
 export async function serversUsing(key) {
   if (!isPrivateKey(key)) return false;
   try {
-    const digest = hex(new Uint8Array(await crypto.subtle.digest("SHA-256", bytes(key.pub_key ?? ""))));
+    const digest = await digestOf(key);
     const users = await servings({ key: keyName(key) });
     const own = users.filter(({ site }) => site.public_key === digest);
     const unknown = users.filter(({ site }) => !site.public_key);
@@ -93,4 +96,44 @@ export async function serversUsing(key) {
     // A key must remain revocable without the reports.
     return h("p", { class: "banner warn" }, `Could not check which servers use this key: ${/** @type {Error} */ (error).message}`);
   }
+}
+
+/**
+ * Why servers may need a key or its stored chain, by the rules of KeyUse.swift; undefined if they do not.
+ * @param {SecurityObject} object
+ * @param {boolean} allVersions
+ */
+async function causeOfUse(object, allVersions) {
+  if (!isPrivateKey(object) && !isChain(object)) return undefined;
+  const digest = isChain(object) ? "" : await digestOf(object);
+  const key = isChain(object) ? siteKey(object) ?? "" : keyName(object);
+  const [reported, fleet] = await Promise.all([servings({ key }), fleetTable(object.group_id)]);
+  const servers = fleet.servers.filter(({ role }) => role === "server");
+  const users = [
+    ...reported.filter(({ site }) => allVersions || !digest || (site.public_key ?? digest) === digest).map(({ server }) => server),
+    ...servers.filter((one) => one.unmanaged_keys?.includes(digest)).map((one) => one.name)];
+  const list = (/** @type {string[]} */ names) => [...new Set(names)].slice(0, maxNamedServers).join(", ");
+  if (users.length > 0) return `These servers still use it: ${list(users)}.`;
+  const unknown = servers.filter((one) => !one.last_report || one.is_silent || one.predates_restore || one.problem);
+  return unknown.length > 0 ? `These servers have no usable report, and may still use it: ${list(unknown.map((one) => one.name))}.` : undefined;
+}
+
+/**
+ * Refuses a final step while servers use the object, or might. The refusal adds a checkbox that overrides it.
+ * @param {SecurityObject} object
+ */
+export function useGuard(object) {
+  const force = h("input", { type: "checkbox" });
+  const element = h("div", { hidden: true });
+  return {
+    element,
+    async check(allVersions = false) {
+      if (force.checked) return;
+      const cause = await causeOfUse(object, allVersions).catch((error) => `Could not check which servers use it: ${error.message}`);
+      if (!cause) return;
+      put(element, h("label", { class: "check" }, force, "Continue even if handshakes fail"));
+      element.hidden = false;
+      throw new Error(`${cause} Nothing was changed. Remove its uses first, or select the checkbox.`);
+    },
+  };
 }
