@@ -73,8 +73,8 @@ class Machines(DataCenter):
     def stop_timers(self):
         """A timer could do a step before the reader does, whose command would then print nothing."""
         for machine in (self.kms, *self.servers.values()):
-            machine.shell("systemctl stop 'kms-*.timer'")
-            jobs = ("systemctl", "list-units", "--state=activating", "--no-legend", "kms-*")
+            machine.shell("systemctl stop 'kms-*.timer' 'kmsd-backup@*.timer'")
+            jobs = ("systemctl", "list-units", "--state=activating", "--no-legend", "kms-*", "kmsd-backup@*")
             wait_until(lambda machine=machine: not machine.machine(*jobs).stdout, "the end of the timers' runs")
 
     @contextmanager

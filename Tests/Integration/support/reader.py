@@ -7,6 +7,7 @@ from pathlib import Path
 
 from certificates import Authority, make_rsa_key, public_half
 from kms import Binaries
+from machine_disks import mount_disk
 from pages import ROOT, Block, code_block, examples, page_file, procedure
 from processes import clean_environment, output_of, run
 from systemd_machine import SystemdMachine
@@ -60,12 +61,15 @@ class Operator:
         """These machines have no mail server. Status warns until then."""
         self.machine.write("/etc/kms-pkcs11/status.conf", "KMSCTL_ALARM=/bin/true\n")
 
+    def mount_backup_disks(self):
+        """The storage that backup.md calls /safe and /backup."""
+        for folder in ("/safe", "/backup"):
+            mount_disk(self.machine, folder)
+
     def prove_backup(self) -> str:
-        """Copies kmsd's master key and tests a backup with the copy, as backup.md says. Status warns until then."""
-        steps = [code_block("backup.md", words) for words in ("install -m 0600", "cp -a", "kmsd test-backup")]
-        # This machine has no second disk, so a pipe stands for another machine.
-        piped = "cat $(ls /backup/kmsd-2* | tail -n 1) | " + steps[-1].replace(" /backup", " -")
-        return self.shell("mkdir -p /safe /backup\n" + "".join(steps) + piped)
+        """Saves the master key, tests that copy, and copies the backups, as backup.md says. Status warns until then."""
+        self.mount_backup_disks()
+        return self.shell("".join(code_block("backup.md", words) for words in ("kmsd test-backup", "kmsd-backup@")))
 
 
 class Reader(Operator):
