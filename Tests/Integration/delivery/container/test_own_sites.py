@@ -1,7 +1,6 @@
 """The image with the neutral variables, mounted files, any user and the user's own nginx.conf."""
 
 import json
-import re
 
 import pytest
 
@@ -45,12 +44,12 @@ def start(host, first_site):
 
 def test_doctor_and_sbom(host, first_site):
     assert "no backup has been tested" in host.shell("podman exec web kmsctl doctor")
-    steps = re.sub(r"(:\S+|--volume) /", r"\1 $PWD/", code_block("container.md", "test-backup"))
-    assert "is the current master key" in host.shell("mkdir safe backup\n" + steps + steps)
+    steps = code_block("container.md", "test-backup").replace(" /safe", " safe")
+    assert "is the current master key" in host.shell("mkdir safe\n" + steps + steps)
     assert "survive kmsd's disk" in host.shell("podman exec web kmsctl doctor")
-    # This machine has no second disk, so a pipe stands for another machine.
-    test = steps[steps.index("podman run") :].replace("--rm", "--rm -i").replace(" /backup", " -")
-    host.shell("cat $(ls backup/kmsd-2* | tail -n 1) | " + test)
+    # This host has no second disk, so a pipe stands for another machine.
+    latest = "podman exec kms sh -c 'cat $(ls /var/lib/kmsd-backup/kmsd-*Z | tail -n 1)'"
+    host.shell(f"{latest} >latest; cat latest | {steps.splitlines()[-1].replace('exec', 'exec --interactive')} -")
     assert "All steps pass." in host.shell("podman exec web kmsctl doctor")
     for container, names in {
         "web": ("kms-pkcs11", "kms-openssl-cloudhsm", "kmsctl"),

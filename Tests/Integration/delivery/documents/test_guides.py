@@ -1,7 +1,6 @@
 """A reader follows the guides and the emergency steps, and gets their output. The tests build on each other."""
 
 import re
-import time
 
 import pytest
 from cryptography import x509
@@ -10,7 +9,6 @@ from managed import pem
 from clients.tls_client import both_versions
 from guides import Machines
 from pages import SHELL, blocks, code_block, page_file
-from processes import wait_until
 from services.data_center import KMS_ADDRESS, network
 from services.openbao import Cluster
 from tls_material import DAY, NOW, make_ca
@@ -20,7 +18,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 TUTORIAL, SITES, CLUSTER, EMERGENCIES = "tutorial.md", "nginx.md", "migration.md", "emergencies.md"
 SELF = "self-renewal.md"
 WWW, SHOP = "www.example.com", "shop.example.com"
-DATA = "/var/lib/kmsd/data"
+DATA, MASTER_KEY = "/var/lib/kmsd/data", "/var/lib/kmsd-key/master.key"
 
 
 @pytest.fixture(scope="module")
@@ -61,11 +59,8 @@ def sync(center):
 
 
 def back_up(center):
-    center.kms.shell(f"""
-        install -D -m 0600 {DATA}/master.key /safe/master.key
-        mkdir -p /backup
-        kmsd backup --data {DATA} --force /backup/kmsd-monday
-    """)
+    center.kms.mount_backup_disks()
+    center.kms.shell(f"install -m 0600 {MASTER_KEY} /safe/master.key; kmsd backup --force /backup/kmsd-monday")
 
 
 def restore(center):
@@ -132,10 +127,8 @@ def test_a_second_site_of_one_server(center):
 
 
 def delete_key_files(center, web):
-    """A backup counts only for the keys of earlier seconds."""
-    second = int(time.time())
-    wait_until(lambda: int(time.time()) > second, "the next second")
     center.kms.prove_backup()
+    center.stop_timers()
     center.follow(center.kms, SITES, "kmsd backup")
     output = center.follow(web, SITES, "delete-key-files")
     assert "privkey.pem: deleted" in output and "Next, run `kmsctl status`" in output
@@ -479,7 +472,8 @@ def test_a_break_in_on_the_renewer(center):
 def test_a_break_in_on_the_kms(center):
     old = served(center)
     center.kms.shell(f"systemctl disable --now kmsd; rm -r {DATA} /var/lib/kms-renewer/* /root/.config/kmsctl")
-    center.kms.shell("rm -f /var/lib/kmsd-key/*")
+    # The new machine has new storage too.
+    center.kms.shell("rm -rf /var/lib/kmsd/data-* /var/lib/kmsd-{key,backup}/*; umount /safe /backup")
     start_kmsd(center)
     center.follow(center.kms, EMERGENCIES, "--csr", **with_pebble(center))
     center.kms.shell("kmsctl server add web2 --group web")
@@ -512,7 +506,9 @@ def test_a_stolen_password(center):
 
 def test_a_stolen_backup(center):
     kms, password = center.kms, "a password that is in no backup"
-    back_up(center)
+    kms.prove_backup()
+    center.stop_timers()
+    kms.shell("cp $(ls /backup/kmsd-*Z | tail -n 1) stolen-backup; cp /safe/master.key old-master.key")
     kms.machine.write("/root/old", kms.variables["KMSCTL_PASSWORD"], "600")
     kms.machine.write("/root/new", password, "600")
     typed = "password --current-password-file old --password-file new"
@@ -520,12 +516,12 @@ def test_a_stolen_backup(center):
     kms.variables = {"KMSCTL_PASSWORD": password}
     center.follow(kms, "backup.md", "rotate-master-key")
     center.follow(kms, SITES, "kmsctl login")
-    assert "no backup has been tested" not in kms.shell("kmsctl status || :")
-    center.follow(kms, EMERGENCIES, "kmsd-new-key")
+    assert re.search(r"(?m)^backup +ok", kms.shell("kmsctl status || :"))
+    for backup in kms.machine("sh", "-c", "ls /backup/kmsd-* /var/lib/kmsd-backup/kmsd-*").stdout.decode().split():
+        assert "master key" in kms.shell(f"! kmsd restore --data old-data --master-key-file old-master.key {backup}")
     center.follow(kms, EMERGENCIES, "master.key.old")
-    assert "master key" in kms.shell(
-        "! kmsd restore --data old-data --master-key-file /safe/master.key /backup/*monday"
-    )
+    assert "master key" in kms.shell("! kmsd restore --data old-data --master-key-file /safe/master.key stolen-backup")
+    kms.shell("kmsd backup --copy-to /backup; kmsd test-backup --master-key-file /safe/master.key /backup")
     center.follow(kms, SITES, "kmsctl login")
     served(center)
 

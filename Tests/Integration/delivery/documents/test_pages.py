@@ -168,12 +168,11 @@ def test_a_revoked_credential(reader):
 
 
 def test_backup(reader):
-    data = "/var/lib/kmsd/data"
-    reader.shell("mkdir -p /backup /safe")
-    # test_guides.py has the adopted sites for that section.
-    text = reader.follow("backup", without=("After a restore",)) + reader.follow("kmsd-data")
+    reader.mount_backup_disks()
+    # test_guides.py has the adopted sites for the first of these sections, and test_units.py the erased key.
+    text = reader.follow("backup", without=("After a restore", "Fetch one erased key")) + reader.follow("kmsd-data")
     assert "audit records" in text
-    reader.shell(f"cmp {data}/master.key /safe/master.key; kmsctl login --user admin@localhost")
+    reader.shell("cmp /var/lib/kmsd-key/master.key /safe/master.key; kmsctl login --user admin@localhost")
     reader.shell("kmsctl key show www-example-com")
 
 

@@ -116,8 +116,8 @@ def test_the_setup(center):
 def test_replacing_the_imported_keys(center):
     section = "Replace the imported keys"
     follow(center, center.kms, section, "site rotate")
-    follow(center, center.kms, section, "kmsd backup")
     center.kms.prove_backup()
+    follow(center, center.kms, section, "kmsd backup")
     follow(center, center.servers["web1"], section, "delete-key-files")
     assert_no_failure(center)
 

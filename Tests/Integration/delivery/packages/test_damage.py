@@ -46,7 +46,7 @@ def center(request, root, debs, tmp_path_factory):
         set_up(center, web)
         if not center.cluster:
             kms.prove_backup()
-            kms.shell("systemctl start kmsd-backup")
+            kms.shell("systemctl start kmsd-backup@backup")
         web.shell("kmsctl nginx delete-key-files --yes" + " --allow-no-backup" * bool(center.cluster))
         center.damages = list(damages.of_the_kms(kms))
         for machine, files, names in zip(machines, written, installed, strict=True):
@@ -164,7 +164,7 @@ def check(center, damage):
 
 def test_a_healthy_setup_has_no_warning(center):
     def is_quiet() -> bool:
-        center.kms.shell(":" if center.cluster else "systemctl reset-failed; systemctl start kmsd-backup")
+        center.kms.shell(":" if center.cluster else "systemctl reset-failed; systemctl start kmsd-backup@backup")
         center.run_timers()
         print(found := findings(center, "failure", "warning"))
         return not found

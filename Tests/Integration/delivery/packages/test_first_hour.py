@@ -1,6 +1,6 @@
 """One reader follows the five pages in order, on a bare Debian. The README's commands are lines of those pages.
 
-The machine gets only what lies outside it: DNS names, a CA, and two folders that stand for other storage.
+The machine gets only what lies outside it: DNS names, a CA, and two disks that stand for other storage.
 """
 
 import re
@@ -15,15 +15,16 @@ from services.pebble import Pebble
 from tutorial import try_the_module
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1200)]
-# test_guides.py has the certbot site, the other CA and the losses that these sections need.
-OTHER_SETUPS = ("Undo the adoption", "Use a bought certificate", "After a restore")
+# test_guides.py and test_units.py have the certbot site, the other CA and the losses that these sections need.
+OTHER_SETUPS = ("Undo the adoption", "Use a bought certificate", "After a restore", "Fetch one erased key")
 
 
 @pytest.fixture
 def reader(debs, tmp_path):
     with bare_server("bookworm", tmp_path / "machine") as reader:
         put_packages(reader, debs("bookworm"))
-        reader.shell("hostname first; echo 127.0.0.1 localhost first >/etc/hosts; mkdir /safe /backup")
+        reader.shell("hostname first; echo 127.0.0.1 localhost first >/etc/hosts")
+        reader.mount_backup_disks()
         with network(reader):
             reader.pebble = Pebble(tmp_path / "pebble", 80).__enter__()
         for name, file in (("root", reader.pebble.root), ("api", reader.pebble.ca_file)):
@@ -63,15 +64,12 @@ def test_the_five_pages_and_a_reboot(reader):
     assert "as root" in reader.shell("runuser -u nobody -- kmsctl nginx adopt /root/web1.kms 2>&1 || :")
     reader.shell("kmsctl nginx adopt web1.kms --yes; " + inline_code("nginx.md", "kmsctl site add www"))
     follow(reader, "backup.md", "Back up")
-    follow(reader, "backup.md", "Test a backup")
     follow(reader, "nginx.md", without=["Start the KMS", "Setup", "Replace an API key"])
     reset = inline_code("nginx.md", "kmsctl app reset-key").replace("FILE", "/etc/kms-pkcs11/kms-pkcs11.conf")
     reader.shell(f"{reset}; systemctl restart nginx")
     follow(reader, "backup.md")
-    follow(reader, "backup.md", "Back up", without=["master.key"])
-    follow(reader, "backup.md", "Test a backup")
-    # This machine has no second disk, so a pipe stands for another machine.
-    reader.shell("cat $(ls /backup/kmsd-2* | tail -n 1) | kmsd test-backup --master-key-file /safe/master.key -")
+    # The rotation names the data that the restore has replaced.
+    reader.shell("rm -r /var/lib/kmsd/data-before")
     DataCenter.reboot(reader)
     status = reader.shell("curl --resolve www.example.com:443:127.0.0.1 https://www.example.com/; kmsctl status")
     assert not re.search(r"(?m)^\S+ +failure", status) and "serving   ok" in status and "backup    ok" in status

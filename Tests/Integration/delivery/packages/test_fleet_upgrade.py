@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Three servers on the last release's packages upgrade from the signed repository. The tests build on each other.
 
-They have a site of each kind that its manual describes: an adopted one with a renewer, and one with per-site timers.
+They have a site of each kind that its manual describes: an adopted one, and one from `kmsctl site add`.
 The last release leaves an announced alarm and, if kmsd upgrades first, an unfinished replacement of a stolen key.
 """
 
@@ -19,7 +19,7 @@ from pages import ROOT, code_block
 from processes import output_of, run, wait_until
 from services.bare_server import add_release, offline
 from services.custom_nginx import PAGE
-from services.data_center import KMS_ADDRESS, DataCenter, network
+from services.data_center import DataCenter, network
 
 pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(5400)]
 
@@ -31,13 +31,6 @@ TLS_BLOCK = "server {{\n listen 443 ssl;\n server_name {};\n ssl_certificate {};
 ENGINE_SETTINGS = """api_endpoint = "https://kms.example.com:8443"
 ca_certs_file = "/etc/kms-pkcs11/ca.pem"
 api_key = "file:/etc/kms-pkcs11/api-key"
-"""
-FORWARDING_BLOCK = f"""server {{
-    listen 80;
-    server_name {SHOP};
-    set $kms_renewal {KMS_ADDRESS}:8402;
-    include /usr/share/kms-pkcs11/nginx/acme-challenge.conf;
-}}
 """
 
 
@@ -70,33 +63,15 @@ def set_up_adopted_site(center):
         adopt(center, web)
 
 
-def set_up_site_with_timers(center):
+def set_up_added_site(center):
     for web in center.servers.values():
-        web.machine.write("/etc/nginx/conf.d/shop.conf", FORWARDING_BLOCK)
-        web.shell("systemctl restart nginx")
         center.balance(web)
-    center.kms.machine.write(
-        "/etc/kms-pkcs11/kms-pkcs11.conf",
-        'api_endpoint = "https://kms.example.com:8443"\nca_certs_file = "/etc/kms-pkcs11/ca.pem"\n',
-    )
-    center.kms.machine.write(
-        "/etc/kms-pkcs11/renew/shop.conf",
-        f"KMSCTL_OPTIONS=--domain {SHOP} --new-key --api-key-file /etc/kms-pkcs11/renewal-key\n"
-        f"LEGO_OPTIONS=--email admin@example.com --accept-tos --http --http.port :8402 --server {center.directory}\n",
-    )
-    center.kms.shell(f"""
-        install -m 0644 {DATA}/ca.pem /etc/kms-pkcs11
-        kmsctl key generate shop --type ec --group web --manageable
-        kmsctl app create renewal --group web=SIGN,CREATE_SOBJECTS,ROTATE_SOBJECTS,REVOKE_SOBJECTS
-        kmsctl app show-key renewal --output /etc/kms-pkcs11/renewal-key
-    """)
-    start(center.kms, "kms-renew@shop")
-    center.kms.shell("systemctl enable --now kms-renew@shop.timer")
+    center.kms.shell(f"! kmsctl site add {SHOP} --wait 0s")
+    center.run_timers()
+    center.kms.shell(f"kmsctl site add {SHOP}")
     for web in center.servers.values():
-        web.shell("systemctl start kms-deploy@shop")
-        web.machine.write("/etc/nginx/conf.d/shop-tls.conf", TLS_BLOCK.format(SHOP, *["/etc/nginx/kms-shop.pem"] * 2))
-        start(web, "kms-deploy@shop")
-        web.shell("systemctl enable --now kms-deploy@shop.timer")
+        web.machine.write("/etc/nginx/conf.d/shop.conf", code_block("nginx.md", "ssl_certificate_key"))
+    center.run_timers()
 
 
 def leave_unfinished_rotation(center) -> str:
@@ -146,14 +121,14 @@ def center(request, old_packages, tmp_path_factory):
         center.kms.shell(f"""
             apt-get install kmsd kmsctl lego ca-certificates
             kmsd init --data {DATA} --host kms.example.com
-            systemctl enable --now kmsd
+            systemctl enable --now kmsd kmsd-backup.timer
             {LOGIN}
         """)
         servers = [center.add_server() for _ in range(3)]
         for web in servers:
             web.shell("apt-get install kms-nginx ca-certificates")
         set_up_adopted_site(center)
-        set_up_site_with_timers(center)
+        set_up_added_site(center)
         is_first = request.param == "kmsd first"
         center.stolen = leave_unfinished_rotation(center) if is_first else None
         announce_failure(center)
@@ -196,14 +171,10 @@ def wait_for_new_certificate(center, name: str, old: str):
 def renew_both_sites(center):
     first = center.servers["web1"]
     old = {name: center.serial(first, name) for name in (WWW, SHOP)}
-    center.kms.shell(f"{LOGIN}; kmsctl key rotate shop --yes")
-    start(center.kms, "kms-renew@shop")
-    for web in center.servers.values():
-        start(web, "kms-deploy@shop")
-    wait_for_new_certificate(center, SHOP, old[SHOP])
-    center.kms.shell(f"kmsctl renewer run --site {WWW} --force")
+    center.kms.shell(f"{LOGIN}; kmsctl site rotate {SHOP}; kmsctl renewer run --site {WWW} --force")
     center.run_timers()
-    wait_for_new_certificate(center, WWW, old[WWW])
+    for name, serial in old.items():
+        wait_for_new_certificate(center, name, serial)
 
 
 def finish_rotation(center):
@@ -222,11 +193,11 @@ def test_sites_renew_after_each_machines_upgrade(center, release):
         assert LAST_RELEASE not in machine.shell("dpkg-query --show '*kms*'")
         if machine is not center.kms:
             machine.shell(code_block("upgrade.md", "service nginx upgrade"))
-            machine.shell("kmsctl nginx sync; systemctl is-active kms-deploy@shop.timer")
+            machine.shell("kmsctl nginx sync; systemctl is-active kms-nginx-sync.timer")
         assert verdict(center) == "still-failing"
         if machine is center.kms:
-            # No backup was tested, so the only copy of the master key must stay where it is.
-            machine.shell(f"test -f {DATA}/master.key -a ! -L {DATA}/master.key")
+            # The link to the master key is gone.
+            machine.shell(f"test -f /var/lib/kmsd-key/master.key -a ! -e {DATA}/master.key -a ! -L {DATA}/master.key")
             if center.stolen:
                 finish_rotation(center)
         renew_both_sites(center)
@@ -237,7 +208,7 @@ def test_sites_renew_after_each_machines_upgrade(center, release):
 
 
 def test_the_further_steps_leave_no_warning(center):
-    center.kms.shell("systemctl enable kmsd; systemctl start kms-status.timer kmsd-backup")
+    center.kms.shell("systemctl enable kmsd; systemctl start kms-status.timer; systemctl disable kmsd-backup.timer")
     center.kms.prove_backup()
     for web in center.servers.values():
         web.shell("kmsctl nginx delete-key-files --yes")
@@ -288,7 +259,6 @@ def test_a_site_with_an_engine_uri(center, release, tmp_path):
     web.shell(f"""
         openssl req -x509 -provider default -provider kms -key kms:engine -subj /CN={HOST} \\
             -addext subjectAltName=DNS:{HOST} -out /etc/nginx/www.crt
-        sed -i '1i include /usr/lib/kms-pkcs11/*.nginx;' /etc/nginx/nginx.conf
         systemctl restart nginx
     """)
     (tmp_path / "www.crt").write_text(web.machine.read("/etc/nginx/www.crt"))

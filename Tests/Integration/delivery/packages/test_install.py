@@ -82,8 +82,8 @@ def test_only_the_workers_can_write_counters(server):
 def test_units(server):
     units = server.shell("dpkg --listfiles kmsd | grep 'systemd/system/kmsd'").split("\n")
     assert len([unit for unit in units if unit.startswith("/")]) == 3
-    server.shell("systemd-analyze verify --man=no kmsd.service kmsd-backup.timer")
-    server.shell(f"systemd-analyze security --threshold={EXPOSURE} kmsd.service kmsd-backup.service")
+    server.shell("systemd-analyze verify --man=no kmsd.service kmsd-backup@backup.timer")
+    server.shell(f"systemd-analyze security --threshold={EXPOSURE} kmsd.service kmsd-backup@backup.service")
 
 
 def test_the_packages_have_each_file_that_the_manual_names(server):
@@ -94,7 +94,8 @@ def test_the_packages_have_each_file_that_the_manual_names(server):
 
 
 def test_the_journal_has_only_the_log_of_kmsd(server):
-    server.shell("systemctl reload kmsd; systemctl start kmsd-backup; systemctl restart kmsd; journalctl --sync")
+    server.prove_backup()
+    server.shell("systemctl reload kmsd; systemctl start kmsd-backup@backup; systemctl restart kmsd; journalctl --sync")
     journal = server.shell("journalctl --identifier kmsd")
     assert "listening on" in journal and "thread priority" not in journal
 
@@ -169,10 +170,12 @@ def left(server) -> set[str]:
 def test_remove_and_purge(server):
     server.machine.write("/etc/ssl/mine.cnf", "MODULE_PATH = /usr/lib/kms-pkcs11/kms_pkcs11.so\n")
     # The tutorial's site, which still needs the KMS.
-    server.shell("rm /etc/nginx/conf.d/www.conf")
+    server.shell("rm /etc/nginx/conf.d/www.conf; systemctl enable --now kmsd-backup@backup.timer")
     do(server, "Remove")
     assert "/etc/ssl/mine.cnf:1: kms_pkcs11.so" in server.machine.read("/var/log/apt/term.log")
-    assert server.machine("systemctl", "is-active", "kmsd", check=False).stdout == b"inactive\n"
+    for unit in ("kmsd", "kmsd-backup@backup.timer"):
+        assert server.machine("systemctl", "is-active", unit, check=False).stdout == b"inactive\n"
+    assert server.machine("find", "/etc/systemd/system", "-name", "kmsd-backup@*").stdout == b""
     own = {"/etc/kms-pkcs11/api-key", "/etc/kms-pkcs11/ca.pem"}
     conffiles = {"/etc/kms-pkcs11/kms-pkcs11.conf", "/etc/kms-pkcs11/openssl.cnf", "/etc/kmsd/kmsd.conf"}
     assert left(server) == own | conffiles

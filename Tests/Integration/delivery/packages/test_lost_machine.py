@@ -40,8 +40,8 @@ def join(center, web, options: str = "") -> str:
 
 def take_copies(center) -> bytes:
     """What backup.md says to keep."""
-    steps = [code_block("backup.md", words) for words in ("install -m 0600", "cp -a", "tar -c")]
-    center.kms.shell("rm -rf /safe /backup; mkdir /safe /backup\n" + "".join(steps))
+    center.kms.prove_backup()
+    center.kms.shell("systemctl stop 'kmsd-backup@*'\n" + code_block("backup.md", "tar -c"))
     return center.kms.machine("tar", "-c", "/safe", "/backup").stdout
 
 
@@ -99,6 +99,7 @@ def test_a_lost_machine(center):
     center.run_timers()
 
     center.replace_kms_machine()
+    center.kms.mount_backup_disks()
     center.kms.machine("tar", "-x", input=copies)
     for words in ("tar -x", "kmsd restore", "kmsctl login", "renewer setup"):
         center.kms.shell(code_block("backup.md", words))

@@ -8,17 +8,20 @@ pytestmark = [pytest.mark.slow, pytest.mark.soak]
 # Starts the KMS, changes a configuration, and looks at both.
 BEGIN = """
 kmsd init --data /var/lib/kmsd/data
-systemctl enable --now kmsd
+systemctl enable --now kmsd kmsd-backup@backup.timer
 echo 'log.level = "debug"' >>/etc/kmsd/kmsd.conf
 """
 LOOK = """
 systemctl is-active kmsd
+systemctl is-active kmsd-backup@backup.timer
 tail -n 1 /etc/kmsd/kmsd.conf | grep debug
 curl --fail --cacert /var/lib/kmsd/data/ca.pem https://localhost:8443/sys/v1/health/ready
 """
 # The shell ends at a failed `!` only if that stands in parentheses.
 END = """
 (! systemctl is-active kmsd)
+(! systemctl is-active kmsd-backup@backup.timer)
+(! find /etc/systemd/system -name 'kmsd-backup@*' | grep .)
 test -e /var/lib/kmsd/data/kmsd.sqlite
 (! find /usr /opt -name 'kms[-cd_.]*' -o -name cloudhsm.so -o -name fortanix | grep .)
 (! ls -d /usr/lib/engines)
@@ -85,4 +88,5 @@ def test_from_the_archive_to_packages(pack, tmp_path):
         server.shell("kms-*/install --remove" + LOOK + CONTENT + "openssl engine cloudhsm")
         assert "/usr/lib" not in server.shell("dpkg --verify kms-pkcs11 kms-openssl-cloudhsm")
         server.shell("test -e /etc/systemd/system/multi-user.target.wants/kmsd.service")
+        server.shell("test -e /etc/systemd/system/timers.target.wants/kmsd-backup@backup.timer")
         server.shell(f"test /proc/{server.machine.property('kmsd', 'MainPID')}/exe -ef /usr/bin/kmsd")

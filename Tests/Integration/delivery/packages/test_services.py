@@ -4,7 +4,6 @@
 import json
 import re
 import shutil
-import time
 
 import pytest
 
@@ -181,9 +180,8 @@ def test_fifteen_commands_move_them_all(center):
     typed(web, "kmsctl nginx sync")
     assert web.shell("kmsctl service list").count(" ok\n") == len(PROGRAMS)
     if not center.cluster:
-        time.sleep(1)
         center.kms.prove_backup()
-        center.commands += ["copy the master key", "kmsd backup", "copy the backup", "kmsd test-backup"]
+        center.commands += ["copy the master key", "kmsd backup", "kmsd test-backup", "kmsd backup --copy-to"]
     output = typed(web, "kmsctl nginx delete-key-files --yes" + " --allow-no-backup" * bool(center.cluster))
     assert "/etc/haproxy/www.pem has one of these private keys too" in output
     typed(web, "rm /etc/haproxy/www.pem")

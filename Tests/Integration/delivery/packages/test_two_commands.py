@@ -100,8 +100,8 @@ def test_adoption_renewal_and_undo(server, pebble):
         wait_until(lambda: "certificate deployed" in server.shell(journal), "the timer's renewal", interval=0.5)
         new, lines = served(server, pebble), server.shell(journal)
         assert new != first and set(new["subjectAltName"]) == set(first["subjectAltName"])
-        # Until its next backup, kmsd warns of the new key.
-        diagnosis = server.shell("kmsd backup; systemctl start kms-nginx-sync; kmsctl doctor")
+        # Until the next copy of its backups, kmsd warns of the new key.
+        diagnosis = server.shell("kmsd backup --copy-to /backup; systemctl start kms-nginx-sync; kmsctl doctor")
         assert "but one has a warning" in diagnosis, diagnosis
         assert server.shell(journal) == lines
         assert "a key that a rotation has replaced" in server.shell("! kmsctl nginx adopt --undo --yes")
