@@ -49,7 +49,7 @@ def test_a_start_without_the_journal(new_kms, tmp_path, pattern):
     original, kms = new_kms(), new_kms("restored", initialize=False)
     original.start()
     run(kms.program, "backup", "--data", original.data, tmp_path / "backup")
-    key = original.data / "master.key"
+    key = original.master_key_file
     run(kms.program, "restore", "--data", kms.data, "--master-key-file", key, tmp_path / "backup")
     kms.start()
     assert messages(kms, "The audit log's journal") == []

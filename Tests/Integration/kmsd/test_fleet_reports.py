@@ -330,7 +330,7 @@ def test_backup_has_the_reports(timed, new_kms, tmp_path):
     wait_until(lambda: saved(timed)[0] == 3, "the report is saved")
     kms.verify()
     run(kms.program, "backup", "--data", kms.data, backup)
-    run(kms.program, "restore", "--data", restored.data, "--master-key-file", kms.data / "master.key", backup)
+    run(kms.program, "restore", "--data", restored.data, "--master-key-file", kms.master_key_file, backup)
     restored.verify()
     restored.start()
     with closing(restored.user_session(kms.admin, kms.password)) as admin:

@@ -64,7 +64,7 @@ def test_a_restore_continues_where_its_backup_was(new_kms, tmp_path):
         "--data",
         restored.data,
         "--master-key-file",
-        kms.data / "master.key",
+        kms.master_key_file,
         tmp_path / "backup",
     )
     file.unlink()

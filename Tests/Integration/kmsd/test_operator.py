@@ -55,7 +55,7 @@ def test_backup_writes_over_nothing_but_files_elsewhere(new_kms, refused, tmp_pa
         (to_pipe, "not a regular file"),
         (bound, "not a regular file"),
         (tmp_path, "not a regular file"),
-        (kms.data / "master.key", "was not changed"),
+        (kms.master_key_file, "was not changed"),
         (kms.data / "kmsd.sqlite", "in the data directory"),
         (kms.data / "new", "in the data directory"),
         (kms.data / ".." / "data" / "new", "in the data directory"),
@@ -72,7 +72,9 @@ def test_backup_writes_over_nothing_but_files_elsewhere(new_kms, refused, tmp_pa
     refused(USAGE, "backup", "--data", kms.data, "--force", "")
     assert pipe.is_fifo() and bound.is_socket() and not (tmp_path / "missing").exists()
     after = contents(kms.data)
-    assert after.keys() - before.keys() <= {"kmsd.sqlite-wal", "kmsd.sqlite-shm"}
+    assert after.keys() - before.keys() <= {"backup.status", "kmsd.sqlite-wal", "kmsd.sqlite-shm"}
+    # Each reader rebuilds this index of the log.
+    before.pop("kmsd.sqlite-shm", None)
     assert {name: after[name] for name in before} == before
     assert [path for path in tmp_path.rglob("*unfinished*")] == []
 
@@ -100,7 +102,7 @@ def test_restore_takes_no_link_and_no_pipe(new_kms, refused, tmp_path):
     kms = new_kms()
     backup = tmp_path / "backup"
     run(kms.program, "backup", "--data", kms.data, backup)
-    key = ("--master-key-file", kms.data / "master.key")
+    key = ("--master-key-file", kms.master_key_file)
     pipe, link, empty = tmp_path / "pipe", tmp_path / "link", tmp_path / "empty"
     os.mkfifo(pipe)
     empty.mkdir()
@@ -138,7 +140,7 @@ def test_init_keeps_the_master_key_out_of_places(refused, tmp_path):
 def test_the_variable_comes_first(new_kms, refused, tmp_path):
     """Also where master.key would fit; what does not fit is never overlooked."""
     kms = new_kms()
-    key = (kms.data / "master.key").read_text().strip()
+    key = kms.master_key_file.read_text().strip()
     other = secrets.token_hex(32)
     for command in (["verify"], ["rotate-master-key"], ["serve", "--listen", "127.0.0.1:0"]):
         name, *arguments = command
@@ -148,24 +150,25 @@ def test_the_variable_comes_first(new_kms, refused, tmp_path):
         assert "openssl rand -hex 32" in text
     run(kms.program, "verify", "--data", kms.data, env=clean_environment(KMSD_MASTER_KEY=key))
     # --master-key-file comes before it.
-    named = ("--master-key-file", kms.data / "master.key")
+    named = ("--master-key-file", kms.master_key_file)
     run(kms.program, "verify", "--data", kms.data, *named, env=clean_environment(KMSD_MASTER_KEY=other))
-    (kms.data / "master.key").rename(tmp_path / "away")
+    kms.master_key_file.rename(tmp_path / "away")
     assert "unset" not in refused(CONFIGURATION, "verify", "--data", kms.data, KMSD_MASTER_KEY=other)
     run(kms.program, "verify", "--data", kms.data, env=clean_environment(KMSD_MASTER_KEY=key))
 
 
-def test_rotation_does_not_touch_a_key_that_is_not_in_use(new_kms, refused):
+def test_rotation_does_not_touch_a_key_that_is_not_in_use(new_kms):
     kms = new_kms()
-    file = kms.data / "master.key"
+    file = kms.master_key_file
     key = file.read_text().strip()
     file.write_text("f" * 64 + "\n")
     rotate = ("rotate-master-key", "--data", kms.data, "--new-master-key")
-    assert "move that file away" in refused(CANNOT_CREATE, *rotate, "file", KMSD_MASTER_KEY=key)
     new = secrets.token_hex(32)
     run(kms.program, *rotate, "environment", env=clean_environment(KMSD_MASTER_KEY=key, KMSD_NEW_MASTER_KEY=new))
-    assert file.read_text() == "f" * 64 + "\n"
     run(kms.program, "verify", "--data", kms.data, env=clean_environment(KMSD_MASTER_KEY=new))
+    text = output_of(run(kms.program, *rotate, "file", env=clean_environment(KMSD_MASTER_KEY=new)))
+    assert f"new master key: {file.with_name('master-2.key')}" in text and kms.verify().endswith("all is well")
+    assert file.read_text() == "f" * 64 + "\n"
 
 
 def test_options_that_would_have_no_effect(new_kms, refused, tmp_path):
@@ -179,10 +182,10 @@ def test_options_that_would_have_no_effect(new_kms, refused, tmp_path):
     assert "--master-key-file" in refused(USAGE, *init, *environment, KMSD_MASTER_KEY=secrets.token_hex(32))
     assert not (tmp_path / "new").exists()
     kms = new_kms()
-    before = (kms.data / "master.key").read_bytes()
+    before = kms.master_key_file.read_bytes()
     rotate = ("rotate-master-key", "--data", kms.data, "--new-passphrase-file", secret)
     assert "--new-master-key passphrase" in refused(USAGE, *rotate)
-    assert (kms.data / "master.key").read_bytes() == before
+    assert kms.master_key_file.read_bytes() == before
 
 
 @pytest.mark.parametrize("option,more", [

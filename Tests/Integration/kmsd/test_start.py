@@ -89,27 +89,30 @@ def test_init_that_fails_leaves_nothing(binaries, tmp_path):
 
 def test_wrong_master_key(new_kms):
     kms, other = new_kms(), new_kms("other")
-    (kms.data / "master.key").write_bytes((other.data / "master.key").read_bytes())
+    kms.master_key_file.write_bytes(other.master_key_file.read_bytes())
     sentence(serve(kms, code=CONFIGURATION), "master key", "does not belong", "restore the correct key")
 
 
 def test_missing_master_key(new_kms):
     kms = new_kms()
-    (kms.data / "master.key").unlink()
+    kms.master_key_file.unlink()
     sentence(serve(kms, code=NO_INPUT), "master.key does not exist", "restore the master key")
 
 
 @pytest.mark.parametrize("content", [b"", b"abc\n", b"g" * 64 + b"\n", b"0" * 63 + b"\n", b"0" * 66 + b"\n"])
 def test_damaged_master_key(new_kms, content):
     kms = new_kms()
-    (kms.data / "master.key").write_bytes(content)
+    kms.master_key_file.write_bytes(content)
     sentence(serve(kms, code=DATA), "damaged", "64 hexadecimal digits")
 
 
 def test_open_modes(new_kms):
     kms = new_kms()
-    for path, mode, remedy in [("", 0o750, "chmod 700"), ("master.key", 0o644, "chmod 600"), ("kmsd.sqlite", 0o604, "chmod 600")]:  # fmt: skip
-        target = kms.data / path
+    for target, mode, remedy in [
+        (kms.data, 0o750, "chmod 700"),
+        (kms.master_key_file, 0o644, "chmod 600"),
+        (kms.data / "kmsd.sqlite", 0o604, "chmod 600"),
+    ]:
         before = target.stat().st_mode
         target.chmod(mode)
         sentence(serve(kms, code=PERMISSION), "accessible to other users", remedy)
@@ -139,13 +142,13 @@ def test_what_is_no_data_directory(new_kms, tmp_path):
     kms.data.mkdir(mode=0o700)
     sentence(serve(kms, code=DATA), "no kmsd data", "kmsd init")
     kms.data = whole
-    key = (whole / "master.key").read_bytes()
-    (whole / "master.key").unlink()
-    (whole / "master.key").mkdir(mode=0o700)
+    key = kms.master_key_file.read_bytes()
+    kms.master_key_file.unlink()
+    kms.master_key_file.mkdir(mode=0o700)
     sentence(serve(kms, code=DATA), "master.key is not a regular file", "restore the master key")
-    (whole / "master.key").rmdir()
-    (whole / "master.key").write_bytes(key)
-    (whole / "master.key").chmod(0o600)
+    kms.master_key_file.rmdir()
+    kms.master_key_file.write_bytes(key)
+    kms.master_key_file.chmod(0o600)
     kms.start()
 
 
@@ -179,7 +182,8 @@ def test_concurrent_inits(binaries, tmp_path):
         assert first == 0 and set(others) <= {UNAVAILABLE, CANNOT_CREATE, DATA}
         for error in filter(None, errors):
             sentence(error, "nothing was changed")
-        assert {"master.key", "kmsd.sqlite", "ca.pem"} <= {path.name for path in data.iterdir()}
+        assert {"kmsd.sqlite", "ca.pem"} <= {path.name for path in data.iterdir()}
+        run(binaries.kmsd, "verify", "--data", data)
         assert not (data / "init.unfinished").exists()
 
 

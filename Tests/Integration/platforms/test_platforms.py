@@ -136,7 +136,7 @@ def test_adoption_renewal_update_restart_and_undo(web):
         web.update_nginx()
     renewed = signed_serial(web)
     assert renewed != original
-    assert "NGINX module" not in web("systemctl start kmsd-backup; kmsctl status")
+    assert "NGINX module" not in web("kmsd backup; kmsctl status")
 
     # Since 1.27.4, NGINX keeps the keys of unchanged files through a reload.
     web("kmsctl app reset-key web1 --output /etc/kms-pkcs11/api-key; systemctl reload nginx")

@@ -286,7 +286,7 @@ def test_the_next_restart(server):
 
 
 def check_the_next_restart_of_kmsd(server):
-    key, settings = "/var/lib/kmsd/data/master.key", "/etc/kmsd/kmsd.conf"
+    key, settings = "/var/lib/kmsd-key/master.key", "/etc/kmsd/kmsd.conf"
     output = server(f"cp {key} COPY; openssl rand -hex 32 >{key}; kmsctl status --quiet", code=2)
     server(output.split("`")[1])
     assert "settings are invalid" in server(f"sed -i '1i standbye = true' {settings}; kmsctl status", code=2)

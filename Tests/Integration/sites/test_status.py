@@ -52,13 +52,12 @@ def test_a_bought_certificate_and_its_backup(web):
     assert levels(web) == expected
     assert output_of(status(web, "--quiet")) == ""
     assert back_up(web, web.folder / "backup") == "warning"
-    copy = shutil.copy(web.kms.data / "master.key", web.folder)
+    copy = shutil.copy(web.kms.master_key_file, web.folder)
     test = (web.binaries.kmsd, "test-backup", "--data", web.kms.data, "--master-key-file", copy)
     run(*test, web.folder / "backup")
     assert "would survive kmsd's disk" in output_of(status(web))
-    # A pipe stands for another machine.
-    run(*test, "-", input=(web.folder / "backup").read_bytes())
-    wait_until(lambda: back_up(web, web.folder / "backup") == "ok", "a backup that began after the key's second")
+    web.kms.prove_copy(web.folder / "backup")
+    assert levels(web)["backup"] == "ok"
     run(web.binaries.kmsd, "backup", "--data", web.kms.data)
     assert back_up(web, web.folder / "missing/backup") == "failure"
     assert "the last backup has failed" in output_of(status(web, "--quiet"))

@@ -155,6 +155,10 @@ class KMS(Server):
             answer = rest.ask(method, path, text, {"Content-Type": "application/json"})
         return answer.status, answer.text.encode()
 
+    def backup_findings(self) -> set[str]:
+        """The kinds of status's findings about the backups, or "ok"."""
+        return {finding.get("kind", "ok") for finding in self.ask("GET", "/sys/v1/backup")["findings"]}
+
     def sessions(self) -> int:
         """Sessions that are alive, the administrator's own included."""
         return sum_metric(self.read("GET", "/metrics").decode(), "kmsd_sessions ")

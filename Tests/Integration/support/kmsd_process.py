@@ -2,6 +2,7 @@
 
 import os
 import re
+import shutil
 import signal
 from pathlib import Path
 
@@ -52,6 +53,17 @@ class KmsdProcess:
         self.directory.mkdir(exist_ok=True)
         environment = clean_environment(KMSD_ADMIN_PASSWORD=self.password)
         run(self.program, "init", "--data", self.data, *options, env=environment)
+
+    def copy_data_to(self, other: "KmsdProcess") -> None:
+        """Gives another kmsd a copy of the data directory and of the master key."""
+        shutil.copytree(self.data, other.data)
+        shutil.copytree(self.master_key_file.parent, other.master_key_file.parent)
+
+    def prove_copy(self, backup: Path) -> str:
+        """Tests a backup as a copy on another machine: kmsd takes a pipe and a variable for that."""
+        environment = clean_environment(KMSD_MASTER_KEY=self.master_key_file.read_text().strip())
+        command = (self.program, "test-backup", "--data", self.data, "-")
+        return output_of(run(*command, env=environment, input=backup.read_bytes()))
 
     def launch(self) -> None:
         """Starts kmsd and does not wait until it serves."""

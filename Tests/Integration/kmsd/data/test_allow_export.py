@@ -144,7 +144,7 @@ def test_errors_change_nothing(kms, web, tmp_path):
     assert 'no group "typo"' in allow_export(kms, *site, "--group", "typo", status=66)[0]
     assert "no private or secret key" in allow_export(kms, *site, "--key", "public", status=64)[0]
     assert "master key" in allow_export(kms, *site, status=78, KMSD_MASTER_KEY="ab" * 32)[0]
-    moved = (kms.data / "master.key").rename(tmp_path / "master.key")
+    moved = kms.master_key_file.rename(tmp_path / "master.key")
     assert "master.key" in allow_export(kms, *site, status=66)[0]
     assert record_count(kms) == 0
     export(web, "site", 403)
@@ -197,7 +197,7 @@ def test_without_a_server_and_after_a_restore(kms, web, new_kms, tmp_path, stop)
 
     restored, backup = new_kms("restored", initialize=False), tmp_path / "backup"
     run(kms.program, "backup", "--data", kms.data, backup)
-    run(kms.program, "restore", "--data", restored.data, "--master-key-file", kms.data / "master.key", backup)
+    run(kms.program, "restore", "--data", restored.data, "--master-key-file", kms.master_key_file, backup)
     assert allow_export(restored, "--group", "web", "--undo")[0] == 'EXPORT removed: "site"'
 
 
@@ -251,7 +251,7 @@ def test_it_expires_after_a_day_also_in_a_restored_backup(kms, web, new_kms, tmp
     allow_export(kms, "--key", "site")
     restored, backup = new_kms("restored", initialize=False), tmp_path / "backup"
     run(kms.program, "backup", "--data", kms.data, backup)
-    run(kms.program, "restore", "--data", restored.data, "--master-key-file", kms.data / "master.key", backup)
+    run(kms.program, "restore", "--data", restored.data, "--master-key-file", kms.master_key_file, backup)
     with own_clock(kms, tmp_path) as clock:
         clock.advance(86_400 - 600)
         with closing(kms.admin_session()) as admin:

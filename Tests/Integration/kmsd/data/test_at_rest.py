@@ -46,7 +46,6 @@ def look_for(wanted: dict[str, set[bytes]], kms) -> list[str]:
     return [
         f"{name} in {file}"
         for file, content in files(kms).items()
-        if file != "master.key"
         for name, forms in wanted.items()
         if any(form in content for form in forms)
     ]
@@ -98,7 +97,7 @@ def test_no_secret_in_any_file(new_kms, rest_client, openssl_der):
     assert look_for({"name": {b"rsa-object"}}, kms)
     assert look_for({"public key": {public, public.replace(b"\\/", b"/")}}, kms)
 
-    assert set(files(kms)) >= {"master.key", "kmsd.sqlite", "kmsd.sqlite-wal", "ca.pem"}
+    assert set(files(kms)) >= {"kmsd.sqlite", "kmsd.sqlite-wal", "ca.pem"}
     assert look_for(wanted, kms) == []
     kms.kill9()
     app.close()
@@ -107,7 +106,7 @@ def test_no_secret_in_any_file(new_kms, rest_client, openssl_der):
     assert app.expect(200, "GET", f"{KEYS}/{kids['secret']}/export").json()["value"] == base64.b64encode(secret).decode()
     kms.stop()
     assert look_for(wanted, kms) == []
-    master_key = (kms.data / "master.key").read_bytes().strip()
+    master_key = kms.master_key_file.read_bytes().strip()
     assert look_for({"master key": {master_key, bytes.fromhex(master_key.decode())}}, kms) == []
 
 

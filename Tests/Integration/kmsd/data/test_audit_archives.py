@@ -65,7 +65,7 @@ def archived(new_module_kms):
 def copy(archived, new_kms):
     """The same data, to be spoilt."""
     kms = new_kms("copy", initialize=False)
-    shutil.copytree(archived.data, kms.data)
+    archived.copy_data_to(kms)
     return kms
 
 
@@ -296,7 +296,7 @@ def test_restore_says_where_the_archives_belong(copy, new_kms, tmp_path, has_arc
     kms = copy if has_archives else new_kms("plain")
     backup, restored = tmp_path / "backup", tmp_path / "restored"
     run(kms.program, "backup", "--data", kms.data, backup)
-    key = ("--master-key-file", kms.data / "master.key")
+    key = ("--master-key-file", kms.master_key_file)
     lines = output_of(run(kms.program, "restore", "--data", restored, *key, backup)).splitlines()
     reminder = f"not restored:   archives of the audit log; copy them to {restored}/audit-archive"
     assert (reminder in lines) == has_archives and lines[-1].endswith("all is well")
@@ -305,7 +305,7 @@ def test_restore_says_where_the_archives_belong(copy, new_kms, tmp_path, has_arc
 def test_archives_from_after_the_backup_are_kept_apart(copy, new_kms):
     """Also when they do not follow the backup's last archive, and when a limit would delete them."""
     restored = new_kms("restored", initialize=False)
-    shutil.copytree(copy.data, restored.data)
+    copy.copy_data_to(restored)
     for _ in range(3):
         archive_log(copy)
     later = archives(copy.data)[3:]

@@ -32,7 +32,7 @@ def backup(kms, tmp_path):
 
 
 def restore(kms, backup):
-    options = ("--data", backup.with_name("data"), "--master-key-file", kms.data / "master.key")
+    options = ("--data", backup.with_name("data"), "--master-key-file", kms.master_key_file)
     return run(kms.program, "restore", *options, backup, check=False)
 
 
@@ -73,7 +73,7 @@ def test_a_damaged_key_fails_the_backup_and_not_the_restore(kms, backup, content
 
 def test_a_master_key_from_systemd(kms, tmp_path):
     """On Debian 13, LoadCredential gives the group root access."""
-    key = shutil.copy(kms.data / "master.key", tmp_path / "key")
+    key = shutil.copy(kms.master_key_file, tmp_path / "key")
     for mode, code in ((0o440, 0), (0o444, 77)):
         key.chmod(mode)
         assert run(kms.program, "verify", "--data", kms.data, "--master-key-file", key, check=False).returncode == code

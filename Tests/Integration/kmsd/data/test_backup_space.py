@@ -1,6 +1,5 @@
 """Backups leave kmsd the space to sign, keep the last good file, and report their outcome."""
 
-import os
 from contextlib import closing
 
 import pytest
@@ -47,11 +46,11 @@ def nightly(disk) -> set[str]:
 
 
 def fill_week(kms, disk, days: int) -> int:
-    """Stops the server and takes some nightly backups. Returns the size of one."""
-    kms.stop()
-    for age, name in enumerate(DAYS[:days]):
+    """Takes some nightly backups, and stops the server. Returns the size of one."""
+    for name in DAYS[:days]:
+        kms.make_app(name)
         backup(kms, disk.directory / name)
-        os.utime(disk.directory / name, (age, age))
+    kms.stop()
     return (disk.directory / DAYS[0]).stat().st_size
 
 
@@ -92,14 +91,13 @@ def test_a_refused_backup_keeps_the_last_one_and_is_a_metric(kms, disk, tmp_path
     disk.fill()
     backup(kms, tmp_path / "elsewhere")
     disk.free()
-    assert (kms.data / "backup.status").read_text().split()[1] == "ok"
+    assert metrics(kms)[1] == 0
 
 
 def test_only_old_nightly_backups_are_pruned(kms, disk):
     size = fill_week(kms, disk, 5)
     manual = (disk.directory / "kmsd-Mon").rename(disk.directory / "kmsd-manual")
     (disk.directory / "kmsd-Mon").write_bytes(b"notes" * size)
-    os.utime(disk.directory / "kmsd-Mon", (0, 0))
     (disk.directory / "kmsd-Sat").symlink_to(manual)
     before = nightly(disk)
     disk.leave(HEADROOM + size // 2)
@@ -120,8 +118,10 @@ def test_a_damaged_backup_does_not_count_as_the_last_good_one(kms, disk):
     assert nightly(disk) == set(DAYS[:2])
 
 
-def test_a_foreign_status_file_is_kept(kms, tmp_path):
+def test_an_unreadable_status_file_claims_nothing_until_the_next_backup(kms, tmp_path):
     for content in (b"", b"notes\n", b"\xff" * 32, b"9" * 32):
         (kms.data / "backup.status").write_bytes(content)
+        assert metrics(kms) == (0, 0)
         backup(kms, tmp_path / "backup")
-        assert metrics(kms)[1] == 0 and (kms.data / "backup.status").read_bytes() == content
+        time, failed = metrics(kms)
+        assert time > 0 and not failed

@@ -27,7 +27,7 @@ def kmsd(kms, *arguments, code=0) -> str:
 
 
 def save(kms, name: str):
-    shutil.copy(kms.data / "master.key", kms.directory.with_name(f"{name}.key"))
+    shutil.copy(kms.master_key_file, kms.directory.with_name(f"{name}.key"))
     kmsd(kms, "backup", name)
 
 
@@ -48,7 +48,7 @@ def test_status_warns_until_the_current_copy_has_passed(kms):
     save(kms, "new")
     assert "master key" in prove(kms, "new", "old.key", code=78)
     assert "has another master key" in prove(kms, "old", "old.key")
-    assert "specify your copy" in prove(kms, "new", kms.data / "master.key", code=64)
+    assert "specify your copy" in prove(kms, "new", kms.master_key_file, code=64)
     assert "not compared" in prove(kms, "new", "new.key", "--data=elsewhere")
     assert warns(kms)
     assert "is the current master key" in prove(kms, "new", "new.key") and not warns(kms)

@@ -50,7 +50,7 @@ def test_backup_under_load(new_kms, rest_client, tmp_path):
 
 
 def restore(kms, backup, data, check: bool = True):
-    key = kms.data / "master.key"
+    key = kms.master_key_file
     return run(kms.program, "restore", "--data", data, "--master-key-file", key, backup, check=check)
 
 
@@ -118,7 +118,7 @@ def test_killed_in_the_middle(backup, new_kms, tmp_path, command):
     kms, file = backup
     disk = FaultyDisk(tmp_path, kms.data)
     target = tmp_path / "target"
-    arguments = [target] if command == "backup" else ["--master-key-file", kms.data / "master.key", file]
+    arguments = [target] if command == "backup" else ["--master-key-file", kms.master_key_file, file]
     arguments = ["--data", kms.data if command == "backup" else target / "data", *arguments]
     restored = new_kms("target", initialize=False) if command == "restore" else None
     number, kills = 1, 0

@@ -37,8 +37,8 @@ def test_the_database_alone_has_everything_after_a_stop(new_kms, rest_client):
     import_secrets(kms, rest_client, authorization, 50)
     assert kms.stop() == 0
     other.data.mkdir(mode=0o700)
-    for name in ("kmsd.sqlite", "master.key"):
-        shutil.copy2(kms.data / name, other.data / name)
+    shutil.copy2(kms.data / "kmsd.sqlite", other.data)
+    shutil.copytree(kms.master_key_file.parent, other.master_key_file.parent)
     assert kmsd(other, "verify") == kmsd(kms, "verify")
     other.start()
     assert other.ca_file.read_bytes() == kms.ca_file.read_bytes()

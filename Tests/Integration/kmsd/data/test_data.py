@@ -12,6 +12,7 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
+from kmsd_process import key_file_of
 from processes import PATIENCE, Service, clean_environment, output_of, run, wait_until
 
 KEYS = "/crypto/v1/keys"
@@ -89,12 +90,13 @@ def test_backup_under_load(new_kms, rest_client, tmp_path):
 
     backup = tmp_path / "backup3"
     assert backup.stat().st_mode & 0o777 == 0o600
-    assert bytes.fromhex((kms.data / "master.key").read_text()) not in backup.read_bytes()
-    key = shutil.move(kms.data / "master.key", tmp_path / "kept.key")
+    assert bytes.fromhex(kms.master_key_file.read_text()) not in backup.read_bytes()
+    key = shutil.move(kms.master_key_file, tmp_path / "kept.key")
     shutil.rmtree(kms.data)
     text = kmsd(kms, "restore", "--master-key-file", key, backup)
     assert "all is well" in text
-    assert {path.name for path in kms.data.iterdir()} >= {"kmsd.sqlite", "master.key", "ca.pem"}
+    assert {path.name for path in kms.data.iterdir()} >= {"kmsd.sqlite", "ca.pem"}
+    assert list(kms.data.glob("master.key*")) == [] and kms.master_key_file.stat().st_mode & 0o777 == 0o600
     for path in kms.data.iterdir():
         assert path.stat().st_mode & 0o777 == (0o644 if path.name == "ca.pem" else 0o600), path
     assert kms.data.stat().st_mode & 0o777 == 0o700
@@ -123,7 +125,7 @@ def test_backup_and_restore_refuse(new_kms, tmp_path):
     assert "No such file" in kmsd(kms, "backup", tmp_path / "missing" / "backup", code=CANNOT_CREATE)
     kmsd(kms, "backup", tmp_path / "none", data=tmp_path / "nowhere", code=NO_INPUT)
 
-    key = ("--master-key-file", kms.data / "master.key")
+    key = ("--master-key-file", kms.master_key_file)
     new = tmp_path / "new"
     text = tmp_path / "text"
     text.write_text("nothing\n" * 100)
@@ -149,7 +151,7 @@ def test_backup_and_restore_refuse(new_kms, tmp_path):
         ((*key, newer), CONFIGURATION, "newer kmsd"),
         ((backup,), NO_INPUT, "--master-key-file"),
         (("--master-key-file", tmp_path / "no key", backup), NO_INPUT, "no key does not exist"),
-        (("--master-key-file", other.data / "master.key", backup), CONFIGURATION, "does not belong"),
+        (("--master-key-file", other.master_key_file, backup), CONFIGURATION, "does not belong"),
         (("--master-key-file", text, backup), PERMISSION, "if the file holds the master key, run: chmod 600"),
         (("--master-key-file", password, backup), DATA, "specify the right file"),
     ]:
@@ -166,10 +168,11 @@ def test_restore_refuses_what_does_not_verify(new_kms, rest_client, tmp_path):
     filled(kms, rest_client).close()
     with closing(sqlite3.connect(kms.data / "kmsd.sqlite")) as database, database:
         database.execute("UPDATE sobject SET sealed_value = zeroblob(150)")
-    kmsd(kms, "backup", tmp_path / "backup")
-    text = kmsd(kms, "restore", "--master-key-file", kms.data / "master.key", tmp_path / "backup",
+    text = kmsd(kms, "backup", tmp_path / "backup", code=DATA)
+    assert '"key": its value cannot be decrypted' in text and "kmsd restore --replace" in text
+    text = kmsd(kms, "restore", "--master-key-file", kms.master_key_file, tmp_path / "backup",
                 data=tmp_path / "new", code=DATA)  # fmt: skip
-    assert '"key": its value cannot be decrypted' in text and "nothing was restored" in text
+    assert '"key": its value cannot be decrypted' in text and "nothing was restored" in text and "--accept-damage" in text
     assert not (tmp_path / "new").exists()
 
 
@@ -218,7 +221,11 @@ def test_verify_of_a_damaged_file(new_kms, rest_client):
     text = kmsd(kms, "verify", code=DATA)
     assert text.startswith("database: ")
     text = kmsd(kms, "backup", kms.directory / "backup", code=DATA)
-    assert "damaged" in text and not (kms.directory / "backup").exists()
+    assert "damaged: database: " in text
+    restore = ("restore", "--replace", kms.directory / "backup")
+    assert "--accept-damage" in kmsd(kms, *restore, code=DATA)
+    assert "damaged:" in kmsd(kms, *restore, "--accept-damage")
+    assert "verified 0 objects, 1 apps" in kmsd(kms, "verify")
 
 
 @pytest.mark.slow
@@ -227,13 +234,13 @@ def test_rotation(new_kms, rest_client, tmp_path):
     rest = filled(kms, rest_client)
     transient = {"obj_type": "AES", "key_size": 128, "transient": True}
     blob = rest.expect(201, "POST", KEYS, transient).json()["transient_key"]
-    old = (kms.data / "master.key").read_bytes()
+    old = kms.master_key_file.read_bytes()
     assert "already running" in kmsd(kms, "rotate-master-key", code=UNAVAILABLE)
     kms.stop()
     rest.close()
     kmsd(kms, "backup", tmp_path / "backup")
     assert "copy the new master key" in kmsd(kms, "rotate-master-key")
-    assert (kms.data / "master.key").read_bytes() != old
+    assert kms.master_key_file.read_bytes() != old
     assert not any(old.strip() in file.read_bytes() for file in kms.directory.rglob("master.key*"))
     assert "all is well" in kmsd(kms, "verify")
     kms.start()
@@ -256,7 +263,7 @@ def test_key_of_another_kind(new_kms):
     rotate = "rotate-master-key"
     kmsd(kms, rotate, "--new-master-key", "passphrase", KMSD_NEW_PASSPHRASE="too short", code=USAGE)
     kmsd(kms, rotate, "--new-master-key", "passphrase", KMSD_NEW_PASSPHRASE=PASSPHRASE)
-    assert (kms.data / "master.key").read_text().startswith("scrypt$")
+    assert kms.master_key_file.read_text().startswith("scrypt$")
     assert "--passphrase-file" in kmsd(kms, "verify", code=NO_INPUT)
     kmsd(kms, "verify", KMSD_PASSPHRASE=PASSPHRASE + "?", code=PERMISSION)
     file = kms.directory / "passphrase"
@@ -271,7 +278,7 @@ def test_key_of_another_kind(new_kms):
     variable = ("--passphrase-file", file, "--new-master-key", "environment")
     assert "KMSD_NEW_MASTER_KEY is not set" in kmsd(kms, rotate, *variable, code=NO_INPUT)
     kmsd(kms, rotate, *variable, KMSD_NEW_MASTER_KEY=DIGITS)
-    assert not (kms.data / "master.key").exists()
+    assert not kms.master_key_file.exists()
     kmsd(kms, "verify", KMSD_MASTER_KEY=DIGITS)
     kmsd(kms, "verify", KMSD_MASTER_KEY=DIGITS[::-1], code=CONFIGURATION)
     kmsd(kms, rotate, "--new-master-key", "file", KMSD_MASTER_KEY=DIGITS)
@@ -289,7 +296,7 @@ def test_master_key_without_a_file(binaries, tmp_path, kind):
     assert result.returncode == NO_INPUT and name.encode() in result.stderr
     assert not data.exists()
     run(*init, env=clean_environment(**{name: value}))
-    assert (data / "master.key").exists() == (kind == "passphrase")
+    assert key_file_of(data).exists() == (kind == "passphrase")
     result = run(binaries.kmsd, "serve", "--data", data, "--listen", "127.0.0.1:0", check=False)
     assert result.returncode == NO_INPUT and result.stderr.count(b"\n") == 1
 
@@ -314,16 +321,16 @@ def test_master_key_elsewhere(new_kms, tmp_path):
     """--master-key-file: the data directory is of no use without it."""
     kms = new_kms()
     key = tmp_path / "elsewhere.key"
-    shutil.move(kms.data / "master.key", key)
+    shutil.move(kms.master_key_file, key)
     assert "master.key does not exist" in kmsd(kms, "verify", code=NO_INPUT)
     kmsd(kms, "verify", "--master-key-file", key)
     before = key.read_bytes()
     kmsd(kms, "rotate-master-key", "--master-key-file", key)
-    assert key.read_bytes() != before and not os.path.exists(kms.data / "master.key")
+    assert key.read_bytes() != before and not os.path.exists(kms.master_key_file)
     kmsd(kms, "verify", "--master-key-file", key)
     new = tmp_path / "new"
     kmsd(kms, "init", "--master-key-file", key, data=new, code=CANNOT_CREATE)
     assert not new.exists()
     kmsd(kms, "init", "--master-key-file", tmp_path / "new.key", data=new)
-    assert not (new / "master.key").exists()
+    assert not key_file_of(new).exists()
     kmsd(kms, "verify", "--master-key-file", tmp_path / "new.key", data=new)

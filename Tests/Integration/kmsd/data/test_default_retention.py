@@ -39,7 +39,7 @@ def test_a_restore_and_a_start_add_no_limit(new_kms, tmp_path, expected):
     if expected:
         (kms.data / "retention.conf").write_text("audit.keep_days = 9\n")
     run(kms.program, "backup", "--data", kms.data, backup)
-    run(kms.program, "restore", "--data", restored.data, "--master-key-file", kms.data / "master.key", backup)
+    run(kms.program, "restore", "--data", restored.data, "--master-key-file", kms.master_key_file, backup)
     restored.start()
     assert limits(restored) == expected
     assert ("the audit log has no limit" in restored.log.read_text()) == (not expected)
@@ -48,8 +48,9 @@ def test_a_restore_and_a_start_add_no_limit(new_kms, tmp_path, expected):
 def test_a_restore_rejects_limits_with_which_kmsd_would_not_start(new_kms, tmp_path):
     kms, restored, backup = new_kms(), new_kms("restored", initialize=False), tmp_path / "backup"
     (kms.data / "retention.conf").write_text("audit.keep_days = 0\n")
-    assert "a restore needs --ignore-retention" in output_of(run(kms.program, "backup", "--data", kms.data, backup))
-    restore = (kms.program, "restore", "--data", restored.data, "--master-key-file", kms.data / "master.key", backup)
+    result = run(kms.program, "backup", "--data", kms.data, backup, check=False)
+    assert result.returncode == 65 and "correct them: retention.conf:1" in output_of(result)
+    restore = (kms.program, "restore", "--data", restored.data, "--master-key-file", kms.master_key_file, backup)
     result = run(*restore, check=False)
     assert result.returncode == 65 and "(retention.conf:1: audit.keep_days must be" in output_of(result)
     assert "Add --ignore-retention" in output_of(result) and not list(restored.directory.glob("data*"))

@@ -57,7 +57,7 @@ def is_usable(kms, rest_client):
 
 def master_key(kms) -> str | None:
     """What is in the file, if there is one."""
-    file = kms.data / "master.key"
+    file = kms.master_key_file
     return file.read_text() if file.exists() else None
 
 
@@ -70,7 +70,7 @@ def find_the_key(kms, new: str):
         kms.environment = {}
     else:
         # The old one, which the rotation had no time to remove.
-        (kms.data / "master.key").unlink(missing_ok=True)
+        kms.master_key_file.unlink(missing_ok=True)
 
 
 def test_rotation(filled, rest_client):
@@ -79,7 +79,7 @@ def test_rotation(filled, rest_client):
     rotate(kms)
     is_usable(kms, rest_client)
     assert master_key(kms) != old
-    (kms.data / "master.key").write_text(old)
+    kms.master_key_file.write_text(old)
     result = run(kms.program, "serve", "--data", kms.data, "--listen", "127.0.0.1:0", check=False)
     assert result.returncode == 78
     (line,) = output_of(result).splitlines()
@@ -101,14 +101,14 @@ def kill_at_calls(kms, rest_client, tmp_path, kind: str, stride: int):
     """To a key in a file, or from one to one in the environment."""
     disk = FaultyDisk(tmp_path, kms.data)
     original = tmp_path / "original"
-    shutil.copytree(kms.data, original)
+    shutil.copytree(kms.directory, original)
     old = master_key(kms)
     new = secrets.token_hex(32)
     change = ["--new-master-key", kind]
     kept, number = set(), 1 + random.randrange(stride)
     while True:
-        shutil.rmtree(kms.data)
-        shutil.copytree(original, kms.data)
+        shutil.rmtree(kms.directory)
+        shutil.copytree(original, kms.directory)
         faults = disk.environment | {"FAULTY_DISK_KILL": str(number)}
         result = rotate(kms, *change, check=False, **faults, KMSD_NEW_MASTER_KEY=new)
         if result.returncode != -signal.SIGKILL:

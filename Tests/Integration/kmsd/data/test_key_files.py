@@ -19,7 +19,7 @@ pytestmark = pytest.mark.slow
 PASSPHRASES = {"KMSD_PASSPHRASE": "the first passphrase", "KMSD_NEW_PASSPHRASE": "the second passphrase"}
 NEW_KEY = "5a" * 32
 ENCRYPTED = "kmsd-old-master-key$"
-LAYOUTS = ["in the directory", "elsewhere", "named .new", "behind links"]
+LAYOUTS = ["in the key folder", "elsewhere", "named .new", "behind links"]
 # Names that an operator might choose, and names like those of kmsd's temporary files.
 DECOYS = [
     "master.key", "master.key.new", "master.key.new.new", "master.key.old", "master.key.tmp", "ca.pem.new",
@@ -33,24 +33,22 @@ def write_key(path: Path, text: str | None = None):
 
 
 class Site:
-    """A data directory and a folder `safe`, both full of the operator's other keys."""
+    """A data directory, its key folder and a folder `safe`, all full of the operator's other keys."""
 
     def __init__(self, kms: Server, layout: str):
         self.kms, self.safe = kms, kms.directory / "safe"
         self.safe.mkdir(mode=0o700)
-        default = kms.data / "master.key"
-        self.key = {"in the directory": default, "named .new": self.safe / "master.key.new"}.get(
+        default = kms.master_key_file
+        self.key = {"in the key folder": default, "named .new": self.safe / "master.key.new"}.get(
             layout, self.safe / "master.key"
         )
-        original = default.resolve()
-        default.unlink()
-        original.rename(self.key)
+        default.rename(self.key)
         self.options = ["--master-key-file", self.key] if layout in ("elsewhere", "named .new") else []
         if layout == "behind links":
             default.symlink_to("../safe/current")
             (self.safe / "current").symlink_to(self.key)
         self.files = []
-        for folder in (kms.data, self.safe):
+        for folder in (kms.data, default.parent, self.safe):
             # kmsd encrypts the old keys in its own folders.
             decoys = [name for name in DECOYS if folder == self.safe or ".old-" not in name]
             for name in decoys:
@@ -228,7 +226,7 @@ def test_rotation_that_an_earlier_version_left_interrupted(new_kms, has_old_key)
     """The database has the key of master.key.new. Nothing proves who wrote that file, so it is used where it is."""
     kms = new_kms()
     key, new = kms.data / "master.key", kms.data / "master.key.new"
-    key.rename(new)
+    kms.master_key_file.rename(new)
     if has_old_key:
         write_key(key)
     before = {file: file.read_text() for file in kms.data.glob("master.key*")}

@@ -89,8 +89,8 @@ def test_they_outlast_their_archives_a_backup_and_a_new_master_key(kms, tmp_path
     kms.stop()
     run(kms.program, "rotate-master-key", "--data", kms.data)
     run(kms.program, "backup", "--data", kms.data, tmp_path / "backup")
-    old = kms.data.rename(tmp_path / "old")
-    run(kms.program, "restore", "--data", kms.data, "--master-key-file", old / "master.key", tmp_path / "backup")
+    kms.data.rename(tmp_path / "old")
+    run(kms.program, "restore", "--data", kms.data, "--master-key-file", kms.master_key_file, tmp_path / "backup")
     restart(kms)
     assert evidence(kms) == before
     assert "the copies of their management records were verified" in kms.verify()

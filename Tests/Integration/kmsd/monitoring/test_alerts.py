@@ -89,7 +89,7 @@ CASES = [
     case("KmsdAuditNotForwarded", "kmsd_audit_forward_stalled", "0x40 1x19", "1x59 0"),
     case("KmsdAuditGap", "kmsd_audit_forward_lost_records_total", "0x59 1", "0x60"),
     case("KmsdBackupFailed", "kmsd_backup_failed", "0x59 1", "1x59 0"),
-    age("KmsdBackupMissing", "kmsd_backup_last_success_timestamp_seconds", 36 * 3600),
+    age("KmsdBackupMissing", "kmsd_backup_last_copy_timestamp_seconds", 36 * 3600),
     expiry("KmsdServerCertificateExpiring", "kmsd_tls_certificate_end_timestamp_seconds", 10),
     case("KmsdServerCertificateExpiring", "kmsd_tls_certificate_end_timestamp_seconds", constant(1), constant(0)),
     expiry("KmsdStoredCertificateExpiring", "kmsd_stored_certificate_expiry_timestamp_seconds", 10),

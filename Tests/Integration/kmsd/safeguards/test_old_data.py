@@ -157,7 +157,7 @@ def test_a_server_that_restarts_all_day_deletes_in_the_end(kms, clock):
 def test_a_restore_restarts_and_lists_every_waiting_period(kms, clock, tmp_path):
     schedule(kms, "short", 3600)
     schedule(kms, "long", 30 * DAY)
-    end, backup, key = date(kms), tmp_path / "backup", kms.data / "master.key"
+    end, backup, key = date(kms), tmp_path / "backup", kms.master_key_file
     run(kms.program, "backup", "--data", kms.data, backup)
     kms.stop()
     clock.set(end - 7)

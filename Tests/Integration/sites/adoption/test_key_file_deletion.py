@@ -6,7 +6,6 @@ import shutil
 import signal
 import struct
 import subprocess
-import time
 
 import pytest
 from any_backend import environment
@@ -126,8 +125,13 @@ def test_a_file_is_kept_until_a_tested_backup_has_its_key(web):
     key = add_site(web, "site")
     adopt(web)
     assert "kmsd test-backup" in web("delete-key-files", "--yes", code=1) and key.exists()
-    adopted = int(time.time())
-    wait_until(lambda: int(time.time()) > adopted, "the next second")
+    test = (web.binaries.kmsd, "test-backup", "--data", web.kms.data, "--master-key-file")
+    backup, saved_key = web.folder / "near", shutil.copy(web.kms.master_key_file, web.folder)
+    run(web.binaries.kmsd, "backup", "--data", web.kms.data, backup)
+    run(*test, saved_key, backup)
+    assert "no copy of the master key is known to survive" in web("delete-key-files", "--yes", code=1)
+    run(*test, "/dev/stdin", backup, input=web.kms.master_key_file.read_bytes())
+    assert "kmsd backup --copy-to" in web("delete-key-files", "--yes", code=1) and key.exists()
     web.back_up_kms()
     web("delete-key-files", "--yes")
     assert not key.exists()

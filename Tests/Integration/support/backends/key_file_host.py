@@ -102,12 +102,11 @@ class Host(ExitStack):
 
     def back_up_kms(self):
         run(self.binaries.kmsd, "backup", "--data", self.kms.data, self.folder / "backup")
-        shutil.copy(self.kms.data / "master.key", self.folder)
+        shutil.copy(self.kms.master_key_file, self.folder)
         self.prove_backup()
 
     def prove_backup(self):
-        key = ("--master-key-file", self.folder / "master.key")
-        run(self.binaries.kmsd, "test-backup", "--data", self.kms.data, *key, self.folder / "backup")
+        self.kms.prove_copy(self.folder / "backup")
 
     def restore_kms(self):
         self.kms.stop()

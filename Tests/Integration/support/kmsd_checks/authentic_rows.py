@@ -11,6 +11,7 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
+from kmsd_process import key_file_of
 from processes import PATIENCE
 
 # The primary key and the other authenticated columns of the tables that tests change.
@@ -34,7 +35,7 @@ def derive(key: bytes, purpose: str) -> bytes:
 
 
 def audit_key(data: Path, database: sqlite3.Connection) -> bytes:
-    sealing_key = derive(bytes.fromhex((data / "master.key").read_text()), "seal")
+    sealing_key = derive(bytes.fromhex(key_file_of(data).read_text()), "seal")
     (box,) = database.execute("SELECT value FROM setting WHERE name = 'audit-key'").fetchone()
     return AESGCM(sealing_key).decrypt(box[1:13], box[13:], b"audit-key")
 
