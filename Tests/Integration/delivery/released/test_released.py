@@ -15,7 +15,7 @@ from recorded_kmsd import assert_is_whole, restored_kmsd, unpacked
 
 from interface import interface
 from processes import clean_environment, output_of, run
-from releases import INTERFACE, NEWEST, OLDEST, RELEASES, SAMPLES, each_release
+from releases import INTERFACE, OLDEST, RELEASES, SAMPLES, each_release, releases_with
 
 
 def test_commands_options_routes_and_settings(root, binaries):
@@ -26,7 +26,7 @@ def test_each_sample_is_tested():
     assert sorted(RELEASES) == sorted(path.parent.name for path in SAMPLES.glob("format-*/facts.json"))
 
 
-@each_release("backup.gz.base64", quick=[OLDEST, NEWEST])
+@pytest.mark.parametrize("release", releases_with("backup.gz.base64"), indirect=True)
 def test_a_released_backup_is_restored(old, release, facts, master_key, tmp_path):
     backup = tmp_path / "backup"
     backup.write_bytes(unpacked(release / "backup.gz.base64"))
@@ -59,7 +59,6 @@ def test_data(binaries, upgraded, facts):
     assert b"all is well" in run(binaries.kmsd, "verify", "--data", upgraded.data).stdout
 
 
-@each_release(quick=[OLDEST, NEWEST])
 def test_verify_and_backup_change_nothing(binaries, old, facts, master_key, tmp_path):
     def state():
         return {file.name: (file.stat().st_mtime_ns, file.read_bytes()) for file in old.data.iterdir()}

@@ -38,11 +38,20 @@ static int fault(const char *call, int descriptor)
     return atoi(digits);
 }
 
+static int fatal_call;
+
+/* Child processes, such as kmsd's backups, are not killed: the program would only go on without them. */
+__attribute__((constructor)) static void read_fatal_call(void)
+{
+    const char *number = getenv("FAULTY_DISK_KILL");
+    fatal_call = number ? atoi(number) : 0;
+    unsetenv("FAULTY_DISK_KILL");
+}
+
 static void count_down(void)
 {
     static atomic_int calls;
-    const char *number = getenv("FAULTY_DISK_KILL");
-    if (number && atomic_fetch_add(&calls, 1) + 1 == atoi(number))
+    if (fatal_call && atomic_fetch_add(&calls, 1) + 1 == fatal_call)
         raise(SIGKILL);
 }
 
