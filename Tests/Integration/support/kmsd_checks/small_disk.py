@@ -1,4 +1,4 @@
-"""A file system of a few megabytes that a test can fill up and write-protect, and one whose calls fail."""
+"""File systems that a test can fill up and write-protect, one that hangs, and one whose calls fail."""
 
 import errno
 import os
@@ -6,7 +6,7 @@ import shlex
 from pathlib import Path
 
 import pytest
-from processes import run, wait_until
+from processes import NEVER, Service, clean_environment, run, wait_until
 
 FAULTY_DISK = Path(__file__).resolve().with_name("faulty_disk.c")
 
@@ -58,6 +58,62 @@ class SmallDisk:
 
     def make_read_only(self, is_read_only: bool):
         run("mount", "-o", f"remount,{'ro' if is_read_only else 'rw'}", self.directory)
+
+
+class LoopDisk(SmallDisk):
+    """An ext4 file system in a file. Unlike a tmpfs, kmsd takes it for a disk that outlasts a boot."""
+
+    def __enter__(self):
+        assert os.geteuid() == 0, "This test mounts a small file system, so run the integration tests as root."
+        image = self.directory.with_name(f"{self.directory.name}.ext4")
+        run("mkfs.ext4", "-q", "-m0", "-b4096", image, f"{self.megabytes}M")
+        self.directory.mkdir(exist_ok=True)
+        run("mount", "-o", "loop", image, self.directory)
+        self.directory.chmod(0o700)
+        return self
+
+
+class HungFolder:
+    """A folder that never responds while this is entered, like a lost NFS server's. Only `program` sees it that way.
+
+    It is hidden behind a FUSE mount without a server, in a separate mount namespace, so no other process can hang on it.
+    """
+
+    def __init__(self, folder: Path, program: Path):
+        self.folder = folder
+        self._namespace = Service(["unshare", "--mount", "sh", "-c", f"echo ready; exec sleep {NEVER}"], *self._io())
+        self._namespace.start()
+        wait_until(lambda: "ready" in self._namespace.text(), "the mount namespace")
+        self._enter = ["nsenter", "--mount", f"--target={self._namespace.process.pid}"]
+        self.program = folder.with_name("in-namespace")
+        self.program.write_text(f'#!/bin/sh\nexec {shlex.join([*self._enter, str(program)])} "$@"\n')
+        self.program.chmod(0o755)
+
+    def _io(self) -> tuple[dict[str, str], Path]:
+        log = self.folder.with_name("mounts.log")
+        log.unlink(missing_ok=True)
+        return clean_environment(), log
+
+    def __enter__(self):
+        # The end of this process aborts the waiting calls, even if the test is killed.
+        script = (
+            "exec 3<>/dev/fuse && mount -ci -t fuse -o fd=3,rootmode=40000,user_id=0,group_id=0 hung $0"
+            " && echo mounted && exec sleep 600"
+        )
+        self._device = Service([*self._enter, "sh", "-c", script, self.folder], *self._io())
+        self._device.start()
+        wait_until(lambda: self._device.text(), "the mount")
+        assert self._device.text() == "mounted\n"
+        return self
+
+    def __exit__(self, *_):
+        try:
+            run(*self._enter, "umount", "-ci", "--lazy", self.folder)
+        finally:
+            self._device.stop()
+
+    def close(self):
+        self._namespace.stop()
 
 
 class FaultyDisk:
