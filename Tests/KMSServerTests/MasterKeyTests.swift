@@ -39,7 +39,7 @@ struct MasterKeyTests {
     @Test("in a variable: there is no file, and another value is refused")
     func variable() throws {
         try directory(.variable(Secret(MasterKeyTests.digits), name: "X")) { (directory: DataDirectory) throws in
-            #expect(!exists(directory.masterKeyFile))
+            #expect(!exists(directory.keyFile.path))
             #expect(try isWhole(directory, MasterKeySource(variable: Secret(MasterKeyTests.digits))))
             for (source, cause) in [
                 (MasterKeySource(), StartError.Cause.noInput),
@@ -55,7 +55,7 @@ struct MasterKeyTests {
     @Test("under a passphrase: the file alone does not open, nor does another passphrase or a changed file")
     func passphrase() throws {
         try directory(.passphrase(MasterKeyTests.passphrase)) { (directory: DataDirectory) throws in
-            let file = URL(filePath: directory.masterKeyFile)
+            let file = URL(filePath: directory.keyFile.path)
             let text = try String(contentsOf: file, encoding: .utf8)
             #expect(text.hasPrefix("scrypt$ln=17,r=8,p=1$") && text.hasSuffix("\n"))
             #expect(try isWhole(directory, source(MasterKeyTests.passphrase)))
@@ -90,7 +90,7 @@ struct MasterKeyTests {
     @Test("a rotation refuses the same key, and a file that it would overwrite")
     func refusedRotation() throws {
         try directory(.file) { directory in
-            let digits = Secret(try #require(directory.files["master.key"].content).prefix(64))
+            let digits = Secret(try #require(directory.keyFile.content).prefix(64))
             let same = NewMasterKey.variable(digits, name: "X")
             expectFailure(.usage, "same as the old") { try MasterKeyRotation(directory, from: .init()) { _ in same } }
             directory.unlock()
@@ -102,7 +102,7 @@ struct MasterKeyTests {
 
     private func interrupt(after steps: Int, passphrase: Bool) throws {
         try directory(.file) { directory in
-            let old = try Data(contentsOf: URL(filePath: directory.masterKeyFile))
+            let old = try Data(contentsOf: URL(filePath: directory.keyFile.path))
             let new = passphrase ? NewMasterKey.passphrase(MasterKeyTests.passphrase) : .file
             do {
                 let rotation = try MasterKeyRotation(directory, from: MasterKeySource()) { _ in new }
@@ -119,7 +119,7 @@ struct MasterKeyTests {
             let retired = try RetiredKeys(of: directory).predecessors(of: opened, in: [])
             #expect(Set(retired.map { $0.text.text }) == (steps < 2 ? [] : [String(decoding: old, as: UTF8.self)]))
             #expect(try directory.filesWithKey(old) == (steps < 2 ? [KeyFolder(of: directory).defaultFile] : []))
-            let now = try Data(contentsOf: URL(filePath: directory.masterKeyFile))
+            let now = try Data(contentsOf: URL(filePath: directory.keyFile.path))
             #expect((now == old) == (steps < 2))
             #expect(try isWhole(directory, source))
         }
@@ -135,7 +135,7 @@ struct MasterKeyTests {
             try FileManager.default.copyItem(atPath: directory.path, toPath: copy.path)
             try rotation.steps[1]()
             try rotation.close()
-            try DataStore.open(copy, masterKey: MasterKeySource(file: directory.masterKeyFile)).pool.close()
+            try DataStore.open(copy, masterKey: MasterKeySource(file: directory.keyFile.path)).pool.close()
             try DataStore.open(directory, masterKey: MasterKeySource()).pool.close()
             #expect(try isWhole(directory, MasterKeySource()))
         }
@@ -147,12 +147,12 @@ struct MasterKeyTests {
             let rotation = try MasterKeyRotation(directory, from: MasterKeySource()) { _ in .file }
             for step in rotation.steps.prefix(2) { try step() }
             try rotation.close()
-            let (file, other) = (URL(filePath: directory.masterKeyFile), Data(MasterKeyTests.digits.utf8))
+            let (file, other) = (URL(filePath: directory.keyFile.path), Data(MasterKeyTests.digits.utf8))
             try other.write(to: file)
             var notices: [String] = []
             try DataStore.open(directory, masterKey: MasterKeySource()) { notices.append($0) }.pool.close()
             #expect(try Data(contentsOf: file) == other)
-            #expect(notices.count == 1 && notices.allSatisfy { $0.contains("not in \(directory.masterKeyFile)") })
+            #expect(notices.count == 1 && notices.allSatisfy { $0.contains("not in \(directory.keyFile.path)") })
         }
     }
 

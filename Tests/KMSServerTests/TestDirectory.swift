@@ -21,8 +21,8 @@ enum TestDirectory {
 
     private static func newPath() -> String { FileManager.default.temporaryDirectory.path + "/kmsd-test-" + newID() }
 
-    /// The files of an initialised directory, by name.
-    private static let template = Result { () throws -> [String: Data] in
+    /// The files of an initialised directory, by name, and its master key.
+    private static let template = Result { () throws -> (files: [String: Data], key: Data) in
         let path = newPath()
         defer { DataDirectory(path).remove() }
         var initialization = Initialization(directory: DataDirectory(path))
@@ -31,9 +31,11 @@ enum TestDirectory {
         let database = try DataStore.open(DataDirectory(path), masterKey: MasterKeySource()).pool
         try database.write { try $0.execute(sql: "UPDATE user SET password_hash = ?", arguments: [try cheapHash()]) }
         try database.close()
-        let names = try FileManager.default.contentsOfDirectory(atPath: path)
-        return Dictionary(
-            uniqueKeysWithValues: try names.map { ($0, try Data(contentsOf: URL(filePath: "\(path)/\($0)"))) })
+        let files = DataDirectory(path).files
+        return (
+            Dictionary(uniqueKeysWithValues: files.names.map { ($0, files[$0].content ?? Data()) }),
+            DataDirectory(path).keyFile.content ?? Data()
+        )
     }
 
     /// The caller removes it.
@@ -42,13 +44,12 @@ enum TestDirectory {
         let files = FileManager.default
         try files.createDirectory(
             atPath: path, withIntermediateDirectories: false, attributes: [.posixPermissions: 0o700])
-        for (name, content) in try template.get() {
+        for (name, content) in try template.get().files {
             try content.write(to: URL(filePath: "\(path)/\(name)"))
             try files.setAttributes([.posixPermissions: 0o600], ofItemAtPath: "\(path)/\(name)")
         }
         let directory = DataDirectory(path)
-        try KeyFolder.link(
-            directory, to: KeyFolder(of: directory).store(Secret(try template.get()["master.key"] ?? Data())))
+        _ = try KeyFolder(of: directory).store(Secret(try template.get().key))
         return directory
     }
 }

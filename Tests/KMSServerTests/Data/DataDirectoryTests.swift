@@ -27,7 +27,7 @@ struct DataDirectoryTests {
         let before = files.names.map { files[$0].content }
         expectFailure(.cannotCreate, "is not empty") { try initialization.run() }
         initialization.directory = DataDirectory(folder["second"].path)
-        initialization.masterKeyFile = files["master.key"].path
+        initialization.masterKeyFile = folder["data-key/master.key"].path
         expectFailure(.cannotCreate, "master.key") { try initialization.run() }
         initialization.adminPassword = Secret("seven..")
         expectFailure(.usage, "shorter than 8") { try initialization.run() }
@@ -43,7 +43,7 @@ struct DataDirectoryTests {
             try directory.checkModes()
             _ = try DataStore.masterKey(of: directory, from: MasterKeySource())
         }
-        for file in [files, files["kmsd.sqlite"], files["master.key"]] {
+        for file in [files, files["kmsd.sqlite"], directory.keyFile] {
             let mode = try #require(file.mode)
             for bit: UInt32 in [0o020, 0o004] {
                 file.setMode(mode | bit)

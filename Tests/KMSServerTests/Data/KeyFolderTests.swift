@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import FoundationEssentials
+import Glibc
 import KMSMaintenance
 import KMSStore
 import KMSSupport
@@ -13,24 +14,39 @@ struct KeyFolderTests {
         defer { folder.remove() }
         let directory = DataDirectory(folder["data"].path)
         #expect(try Initialization(directory: directory).run().masterKeyFile == folder["data-key/master.key"].path)
-        let key = try #require(directory.files["master.key"].content)
-        #expect(
-            try directory.filesWithKey(key) == [folder["data-key/master.key"].path] && folder["data-key"].mode == 0o700)
-        try FileManager.default.moveItem(atPath: directory.path, toPath: folder["first"].path)
+        let key = try #require(directory.keyFile.content)
+        #expect(try directory.filesWithKey(key) == [directory.keyFile.path] && folder["data-key"].mode == 0o700)
+        #expect(!Path.isTaken(directory.masterKeyFile))
+        try FileManager.default.moveItem(atPath: directory.path, toPath: folder["data-before"].path)
         #expect(try Initialization(directory: directory).run().masterKeyFile == folder["data-key/master-2.key"].path)
-        #expect(folder["first/master.key"].content == key)
+        for (name, file) in [("data-before", "master.key"), ("data", "master-2.key")] {
+            let found = try DataStore.masterKey(of: DataDirectory(folder[name].path), from: .init())
+            #expect(found.place == .file(folder["data-key"][file].path, isWrapped: false))
+        }
+    }
+
+    @Test("a start removes the link of an earlier release, wherever it leads", arguments: [true, false])
+    func link(isInKeyFolder: Bool) throws {
+        let directory = try TestDirectory.make()
+        defer { directory.remove() }
+        let target = isInKeyFolder ? directory.keyFile.path : directory.path + "-other.key"
+        let replaced = DataDirectory(directory.path + "-before")
+        #expect(rename(directory.keyFile.path, target) == 0 && mkdir(replaced.path, 0o700) == 0)
+        for data in [directory, replaced] { #expect(symlink(target, data.masterKeyFile) == 0) }
+        for _ in 0..<2 { try DataStore.open(directory, masterKey: .init()).pool.close() }
+        #expect(!Path.isTaken(directory.masterKeyFile) && !Path.isTaken(replaced.masterKeyFile))
     }
 
     @Test(
         "an earlier release's key moves only after its copy has passed the test, also after an interruption",
-        arguments: 0...2)
+        arguments: 0...1)
     func move(stepsDone: Int) throws {
         let directory = try TestDirectory.make()
         let safe = try TestFile.temporaryFolder()
         defer { for remove in [directory.remove, safe.remove] { remove() } }
         let keys = KeyFolder(of: directory)
-        let key = try #require(directory.files["master.key"].content)
-        for file in [directory.files["master.key"], TestFile(keys.path)] { file.remove() }
+        let key = try #require(directory.keyFile.content)
+        TestFile(keys.path).remove()
         try directory.files["master.key"].write(key)
         let old = try directory.files["master.key.old-2026-01-01-ab"].write(String(repeating: "5a", count: 32).utf8)
             .content
@@ -39,19 +55,15 @@ struct KeyFolderTests {
         #expect(try directory.filesWithKey(#require(old)).isEmpty)
         if stepsDone == 0 {
             let copy = MasterKeySource(file: try safe["copy"].write(key).path)
-            _ = try BackupTest(of: Backup(of: directory).run().file, live: directory, masterKey: copy)
-                .run(in: safe.path, retentionProblem: { _ in nil }, progress: { _ in }, tell: { _ in })
+            _ = try BackupTest(of: Backup(of: directory).run().file, live: directory, masterKey: copy, .init())
+                .run(in: safe.path) { _ in }
         } else {
             let id = try DataStore.masterKey(of: directory, from: .init()).key.id(in: ProcessContext.get())
             try TestedMasterKey(in: directory).record(id: id, isElsewhere: false)
-            let file = try keys.store(Secret(key))
-            if stepsDone == 2 {
-                try FileManager.default.createSymbolicLink(
-                    atPath: directory.masterKeyFile + ".link", withDestinationPath: file)
-            }
+            _ = try keys.store(Secret(key))
             try DataStore.open(directory, masterKey: .init()).pool.close()
         }
-        #expect(try directory.filesWithKey(key) == [keys.defaultFile] && directory.files["master.key"].content == key)
+        #expect(try directory.filesWithKey(key) == [keys.defaultFile] && !Path.isTaken(directory.masterKeyFile))
     }
 
     @Test("a saved copy is in none of kmsd's folders")
@@ -62,7 +74,7 @@ struct KeyFolderTests {
         for folder in [directory.path, KeyFolder(of: directory).path, directory.backups.path] {
             expectFailure(.usage, "keep your copy") { try MasterKeyCopy(in: folder, of: directory) }
             expectFailure(.usage, "keep your copy") {
-                try BackupTest(of: backup, live: directory, masterKey: .init(file: folder + "/copy"))
+                try BackupTest(of: backup, live: directory, masterKey: .init(file: folder + "/copy"), .init())
             }
         }
     }
@@ -77,6 +89,9 @@ struct KeyFolderTests {
             5 1 0:51 / /run rw - tmpfs tmpfs rw
             """
         let paths = ["/var/lib/kmsd/data", "/my keys", "/var/lib/kmsd-key", "/anonymous", "/run/key"]
-        #expect(paths.map { Mount(of: $0, in: table)?.isTemporary } == [false, false, true, true, true])
+        #expect(paths.map { Mount(of: $0, in: table)?.lifetime } == [.disk, .disk, .container, .anonymousVolume, .boot])
+        #expect(Mount.Lifetime.container < .anonymousVolume)
+        let vfs = "1 0 8:1 /var/lib/docker/vfs/dir/0f / rw - ext4 /dev/sda1 rw"
+        #expect([false, true].map { Mount(of: "/key", in: vfs, isInImage: $0)?.lifetime } == [.disk, .container])
     }
 }

@@ -11,11 +11,11 @@ import Testing
 
 @Suite("Random creations, deletions, revocations, backups and restores")
 struct RestoreSimulationTests {
-    @Test("nothing revoked signs again, and no deleted key is lost", arguments: UInt64(1)...4)
+    @Test("nothing revoked or deleted signs again, and no deleted key is lost", arguments: UInt64(1)...4)
     func simulation(seed: UInt64) async throws {
         let directory = try TestDirectory.make()
         defer { directory.remove() }
-        let machine = Machine(directory, seed: seed)
+        let machine = SimulatedMachine(directory, seed: seed)
         for _ in 0..<5 {
             try await machine.serve { kms in
                 for _ in 0..<25 { try await machine.takeStep(kms) }
@@ -27,9 +27,9 @@ struct RestoreSimulationTests {
 }
 
 /// One kmsd with its backups, and what its users know.
-private final class Machine {
+final class SimulatedMachine {
     /// A linear congruential generator, with Knuth's constants.
-    private struct Chance: RandomNumberGenerator {
+    struct Chance: RandomNumberGenerator {
         var state: UInt64
 
         mutating func next() -> UInt64 {
@@ -42,19 +42,20 @@ private final class Machine {
         case createKey, deleteKey, restoreKey, revokeKey, createApp, revokeApp, backUp
     }
 
-    private let directory: DataDirectory
-    private var chance: Chance
-    private var story: [String] = []
+    let directory: DataDirectory
+    var chance: Chance
+    var story: [String] = []
     private var administrator: String = ""
     /// An app that every backup has, with a key that nobody revokes.
-    private var witness: (app: TestKMS.TestApp, kid: String)?
+    var witness: (app: TestKMS.TestApp, kid: String)?
     private var keys: [String] = []
     private var revokedKeys: Set<String> = []
+    var deletedKeys: Set<String> = []
     private var apps: [TestKMS.TestApp] = []
-    private var revokedApps: [TestKMS.TestApp] = []
-    private var backups: [String] = []
+    var revokedApps: [TestKMS.TestApp] = []
+    var backups: [String] = []
     private var keptData: [String] = []
-    private var comment: Comment { "\(story.joined(separator: ", "))" }
+    var comment: Comment { "\(story.joined(separator: ", "))" }
 
     init(_ directory: DataDirectory, seed: UInt64) {
         self.directory = directory
@@ -96,6 +97,7 @@ private final class Machine {
             guard try await kms.ask(method, path + end, as: administrator).status < 300 else { return }
             #expect(try await !kms.signs(kid, as: witness.app), comment)
             #expect(try await kms.stored(kid)?.scheduledDeletion?.date.seconds ?? 0 >= start + 7 * 86_400, comment)
+            deletedKeys.insert(kid)
         case .restoreKey:
             guard try await kms.stored(kid) != nil else { return }
             try await recover(kid, kms)
@@ -170,15 +172,20 @@ private final class Machine {
             try await kms.ask(.delete, "/crypto/v1/keys/\(kid)/scheduled_deletion?name=\(kid)", as: administrator)
                 .expect(200)
         }
+        deletedKeys.remove(kid)
         let isRevoked = revokedKeys.contains(kid)
         #expect(try await kms.signs(kid, as: #require(witness).app) != isRevoked, comment)
         #expect(try await kms.stored(kid)?.state == (isRevoked ? .compromised : .active), comment)
     }
 
-    private func checkRevocations(_ kms: TestKMS) async throws {
+    func checkRevocations(_ kms: TestKMS) async throws {
         let witness = try #require(witness)
         #expect(try await kms.signs(witness.kid, as: witness.app), comment)
         for kid in revokedKeys { #expect(try await !kms.signs(kid, as: witness.app), comment) }
+        for kid in keys {
+            guard let key = try await kms.stored(kid) else { continue }
+            #expect((key.scheduledDeletion != nil) == deletedKeys.contains(kid), comment)
+        }
         // Each has its own address, so that no login delay hides a credential that works.
         for (index, app) in revokedApps.enumerated() {
             #expect(try await !kms.from("192.0.2.\(index + 1)").signs(witness.kid, as: app), comment)

@@ -4,6 +4,7 @@ import FoundationEssentials
 import GRDB
 import HTTPTypes
 import KMSMaintenance
+import KMSModel
 import KMSServer
 import KMSStore
 import KMSSupport
@@ -66,6 +67,7 @@ struct RestoredRevocationTests {
                 #"app "web": its later addresses"#
             ),
             (.post, "/crypto/v1/keys/KID/revoke", #"{"code":"KeyCompromise"}"#, #"key "k": revoked"#),
+            (.delete, "/crypto/v1/keys/KID", nil, #"key "k": deleted"#),
             (.patch, "/crypto/v1/keys/KID", #"{"enabled":false}"#, #"key "k": disabled"#),
             (.patch, "/crypto/v1/keys/KID", #"{"key_ops":["VERIFY"]}"#, #"key "k": fewer operations"#),
         ])
@@ -75,6 +77,70 @@ struct RestoredRevocationTests {
             #expect(try stage.restore().revocations == [line])
             #expect(try await !stage.signs())
             #expect(try Verification.run(stage.directory, masterKey: .init()) { _ in }.findings == 0)
+        }
+    }
+
+    @Test(
+        "a deleted or erased key comes back as deleted, and can be recovered unless it was revoked",
+        arguments: [(HTTPRequest.Method.delete, ""), (.delete, "/private"), (.post, "/destroy")].flatMap { way in
+            ["", "?now=true"].map { (way.0, way.1 + $0) }
+        }, [false, true])
+    func deletions(way: (HTTPRequest.Method, String), isRevoked: Bool) async throws {
+        try await Self.run { stage in
+            if isRevoked { try await stage.change(.post, "/crypto/v1/keys/KID/revoke", #"{"code":"KeyCompromise"}"#) }
+            try await stage.change(way.0, "/crypto/v1/keys/KID" + way.1)
+            stage.directory.files.remove()
+            let start = Timestamp.now.seconds
+            #expect(try stage.restore().deletions.map { $0.date.seconds >= start + 7 * 86_400 } == [true])
+            #expect(try await !stage.signs())
+            try await stage.change(.delete, "/crypto/v1/keys/KID/scheduled_deletion")
+            #expect(try await stage.signs() != isRevoked)
+        }
+    }
+
+    @Test("a key that was restored after the backup stays restored, under its later name")
+    func rescue() async throws {
+        try await Self.run { stage in
+            try await stage.change(.delete, "/crypto/v1/keys/KID")
+            let backup = try stage.directory.backUp().file
+            try await stage.change(.delete, "/crypto/v1/keys/KID/scheduled_deletion?name=rescued")
+            stage.directory.files.remove()
+            let result = try stage.restore { $0.file = backup }
+            #expect(result.revocations == [#"key "k": restored as "rescued""#] && result.deletions.isEmpty)
+            #expect(try await stage.signs())
+        }
+    }
+
+    @Test("a line that a full disk has cut short fails the test as it would the restore, until kmsd repairs the file")
+    func fragment() async throws {
+        try await Self.run { stage in
+            let file = try stage.directory.revocationFile
+            try file.write(#require(file.content) + "\n0123abc".utf8)
+            expectFailure(.data, "a revocation may be missing") { try stage.directory.testBackup() }
+            try await stage.change(.delete, "/sys/v1/apps/APP")
+            try stage.directory.testBackup()
+            stage.directory.files.remove()
+            #expect(try stage.restore().revocations == [#"app "web": deleted"#])
+        }
+    }
+
+    @Test("a server repeats those that it could not read at its start")
+    func lateReplay() async throws {
+        try await Self.run { stage in
+            let copy = stage.directory.path + "-copy"
+            try FileManager.default.copyItem(atPath: stage.directory.path, toPath: copy)
+            try await stage.change(.delete, "/sys/v1/apps/APP")
+            stage.directory.files.remove()
+            try FileManager.default.moveItem(atPath: copy, toPath: stage.directory.path)
+            let file = try stage.directory.revocationFile
+            let content = try #require(file.content)
+            file.remove()
+            try await TestKMS.run(on: stage.directory) { kms in
+                #expect(try await kms.signs(stage.kid, as: stage.app))
+                try file.write(content)
+                await kms.core.backups.exchangeRevocations(with: kms.core)
+                #expect(try await !kms.signs(stage.kid, as: stage.app))
+            }
         }
     }
 
@@ -133,6 +199,7 @@ struct RestoredRevocationTests {
             try await stage.change(
                 .patch, "/crypto/v1/keys/KID", #"{"key_ops":["SIGN","VERIFY","AGREEKEY","APPMANAGEABLE"]}"#)
             try await stage.change(.post, "/crypto/v1/keys/KID/destroy")
+            try await stage.change(.delete, "/crypto/v1/keys/KID/scheduled_deletion")
             #expect(try !stage.restore().revocations.contains { $0.hasPrefix("app") })
             #expect(try await stage.signs())
             try await stage.change(.delete, "/sys/v1/apps/APP")
@@ -147,9 +214,9 @@ struct RestoredRevocationTests {
     func commands(givesOldKey: Bool) async throws {
         try await Self.run { stage in
             let directory = stage.directory
-            let old = try #require(directory.files["master.key"].content)
+            let old = try #require(directory.keyFile.content)
             for _ in 0..<2 { _ = try MasterKeyRotation(directory, from: .init()) { _ in .file }.run() }
-            let new = directory.files["master.key"].content
+            let new = directory.keyFile.content
             _ = try CredentialReset(of: nil, in: directory, masterKey: .init()).setPassword(nil)
             directory.unlock()
             _ = try TLSKeyRotation.run(in: directory, masterKey: .init())
@@ -157,12 +224,12 @@ struct RestoredRevocationTests {
             #expect(try directory.filesWithKey(old).isEmpty)
             let result = try stage.restore { if givesOldKey { $0.masterKey = .init(variable: Secret(old)) } }
             #expect(result.revocations == [#"user "admin@localhost": the later password"#, "kmsd's TLS key: replaced"])
-            #expect(result.isResealed && directory.files["master.key"].content == new)
+            #expect(result.isResealed && directory.keyFile.content == new)
             #expect(try await stage.signs())
             #expect(
                 try Restoration(
                     of: Backup(of: directory).run().file, to: DataDirectory(directory.path + "-before"),
-                    masterKey: .init(file: directory.masterKeyFile)
+                    masterKey: .init(file: directory.keyFile.path)
                 ).run { _ in }.isAuthenticated)
         }
     }

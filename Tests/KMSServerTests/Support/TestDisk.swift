@@ -16,6 +16,28 @@ struct TestDisk {
     }
 }
 
+/// Keeps every listing of a folder waiting, as a lost network disk would, until `end` is called.
+struct HungFolder {
+    fileprivate static let paths = Locked<Set<String>>([])
+
+    private let path: String
+
+    init(_ path: String) {
+        self.path = path
+        Self.paths.withLock { _ = $0.insert(path) }
+    }
+
+    func end() { Self.paths.withLock { _ = $0.remove(path) } }
+}
+
+@_cdecl("opendir")
+func testOpenFolder(_ path: UnsafePointer<CChar>) -> OpaquePointer? {
+    let name = String(cString: path)
+    while HungFolder.paths.withLock({ $0.contains(name) }) { usleep(10_000) }
+    let descriptor = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NONBLOCK)
+    return descriptor < 0 ? nil : fdopendir(descriptor)
+}
+
 /// Replaces glibc's function in the test program. All other folders get the real answer.
 @_cdecl("statvfs")
 func testDiskStatus(_ path: UnsafePointer<CChar>, _ status: UnsafeMutablePointer<statvfs>) -> Int32 {

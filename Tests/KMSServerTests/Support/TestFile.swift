@@ -20,6 +20,7 @@ struct TestFile: Sendable {
 
     subscript(name: String) -> TestFile { TestFile(path + "/" + name) }
 
+    var name: String { String(path.split(separator: "/").last ?? "") }
     var content: Data? { try? Data(contentsOf: URL(filePath: path)) }
     var names: [String] { ((try? FileManager.default.contentsOfDirectory(atPath: path)) ?? []).sorted() }
 
@@ -48,6 +49,7 @@ struct TestFile: Sendable {
 
 extension DataDirectory {
     var files: TestFile { TestFile(path) }
+    var keyFile: TestFile { TestFile(KeyFolder(of: self).defaultFile) }
 
     /// With the folders of its key, its backups and its earlier data.
     func remove() {

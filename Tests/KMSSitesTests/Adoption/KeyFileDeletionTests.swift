@@ -47,13 +47,12 @@ struct KeyFileDeletionTests {
             try $0.write(SimulatedOperator.newKey().pem().text, to: "a.key")
         },
         Case("If it has one with this key, add --allow-no-backup") { $0.group.backup = nil },
-        Case("The KMS has no backup. Run `kmsd backup` on kmsd's machine, or add --allow-no-backup") {
-            $0.group.backup = LastBackup(startedAt: nil, hasFailed: false)
-        },
-        Case("on kmsd's machine, or add --allow-no-backup") { $0.group.backup = backup(afterKeys: -1) },
-        Case("Run `kmsd backup` on kmsd's machine, or add --allow-no-backup") {
-            $0.group.backup = backup(afterKeys: 0)
-        },
+        Case("does that soon. Or add --allow-no-backup") { $0.group.backup = LastBackup(startedAt: nil, hasFailed: false) },
+        Case("does that soon. Or add --allow-no-backup") { $0.group.backup = backup(afterKeys: -1) },
+        Case("does that soon. Or add --allow-no-backup") { $0.group.backup = backup(afterKeys: 0) },
+        Case("as backup.md says. Or add --allow-no-backup") { $0.group.backup?.isOnDataDisk = true },
+        Case("names the cause. Or add --allow-no-backup") { $0.group.backup?.hasCopyFailed = true },
+        Case("COPY` there. Or add --allow-no-backup") { $0.group.backup?.hasMasterKeyOnDataDisk = true },
     ]
 
     @Test(arguments: obstacles)

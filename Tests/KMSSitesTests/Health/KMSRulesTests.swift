@@ -28,7 +28,21 @@ struct KMSRulesTests {
                 $0.state.untestedSince = Timestamp(seconds: now - 36 * 3_600 - 1)
             },
             Fact(.backupOnDataDisk, .backup, .warning) { $0.state.isOnDataDisk = true },
+            Fact(.masterKeyOnDataDisk, .backup, .warning) { $0.state.hasMasterKeyOnDataDisk = true },
             Fact(.backupFailed, .backup, .failure) { $0.state = state(hasFailed: true) },
+            Fact(.backupFailed, .backup, .failure) { $0.state.isUnresponsive = true },
+            Fact(.backupFailed, .backup, .failure) { $0.state.hasCopyFailed = true },
+            Fact(.backupDamaged, .backup, .failure) { $0.state.isDamaged = true },
+            Fact(.backupKept, .backup, .warning) { $0.state.unrelatedFiles = ["/backup/kmsd-Mon"] },
+            Fact(.backupKept, .backup, .warning) { $0.state.oldKeyFiles = ["/backup/kmsd-Mon"] },
+            Fact(.backupPending, .backup, .warning) { $0.state.testedAt = Timestamp(seconds: backupStart) },
+            Fact(.backupPending, .backup, .warning) { $0.state.testedAt = Timestamp(seconds: now + 40 * 3_600) },
+            Fact(.backupPending, .backup, .warning) { $0.state.revokedAt = Timestamp(seconds: now) },
+            Fact(.backupMissing, .backup, .failure) { $0.state.revokedAt = Timestamp(seconds: backupStart) },
+            Fact(.backupMissing, .backup, .failure) { $0.state.newerKeys = ["1"] },
+            Fact(.backupMissing, .backup, .failure) {
+                $0.state.newerKeys = Array(repeating: "2", count: LastBackup.maxNewerKeys)
+            },
             Fact(.backupPending, .backup, .warning) { $0.keyCreation = now - 36 * 3_600 },
             Fact(.backupMissing, .backup, .failure) { $0.keyCreation = now - 36 * 3_600 - 1 },
             Fact(.backupMissing, .backup, .failure) { $0.keyCreation = backupStart },
@@ -37,7 +51,7 @@ struct KMSRulesTests {
     }
 
     private func findings(_ facts: Facts) -> [Finding] {
-        KMSRules.findings(facts.state, keys: [("www", facts.keyCreation)], at: Self.now)
+        KMSRules.findings(facts.state, keys: [("1", "www", facts.keyCreation)], at: Self.now)
     }
 
     @Test func anUntestedBackupIsNeverOK() {

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+import FoundationEssentials
+import GRDB
+import KMSFleet
+import KMSMaintenance
+import KMSServer
+import KMSStore
+import KMSSupport
+import Testing
+
+@Suite("The copies that survive kmsd's machine")
+struct BackupCopyTests {
+    @Test("status is ok only with both copies elsewhere, and again after the next copy")
+    func status() async throws {
+        try await TestKMS.run { kms in
+            let directory = kms.directory
+            let app = try await kms.app("web")
+            try await kms.signingKey("first", app)
+            try directory.backUp()
+            #expect(try await kms.backupProblems() == [.masterKeyUntested, .backupOnDataDisk])
+            try directory.testBackup(keyIn: "safe")
+            #expect(try await kms.backupProblems() == [.masterKeyOnDataDisk, .backupOnDataDisk])
+            try directory.testBackup()
+            expectFailure(.cannotCreate, "would be lost") { try directory.copyBackup(to: "same-disk") }
+            expectFailure(.cannotCreate, "keep the two apart") { try directory.copyBackup(to: "safe-elsewhere") }
+            #expect(try await kms.backupProblems() == [.backupFailed])
+            // With a clock that is ahead, the copy would seem to have the next key.
+            try directory.copyBackup(clockOffset: -3_600)
+            #expect(try await kms.backupProblems().isEmpty)
+            try directory.backUp(to: directory.folder("elsewhere")["named"].path, clockOffset: 3_600)
+            let kid = try await kms.signingKey("second", app)
+            try directory.backUp()
+            #expect(try await kms.backupProblems() == [.backupPending])
+            let seen = try await kms.ask(.get, "/sys/v1/backup", as: app.authorization).json(LastBackup.self)
+            #expect(seen.newerKeys == [kid])
+            try directory.copyBackup()
+            #expect(try await kms.backupProblems().isEmpty)
+            try await kms.ask(.delete, "/sys/v1/apps/\(app.id)", as: kms.administrator()).expect(204)
+            #expect(try await kms.backupProblems() == [.backupPending])
+        }
+    }
+
+    @Test("a damaged copy ends its proof, and the next run replaces it")
+    func damagedCopy() async throws {
+        try await TestKMS.run { kms in
+            let copy = try kms.directory.copyBackup()
+            try kms.directory.testBackup(copy)
+            #expect(try await kms.backupProblems().isEmpty)
+            try TestFile(copy).flipBit(at: 200_000)
+            expectFailure(.data, "damaged") { try kms.directory.testBackup(copy) }
+            #expect(try await kms.backupProblems() == [.backupOnDataDisk])
+            #expect(try kms.directory.copyBackup() == copy && kms.directory.testBackup(copy).isContinued)
+        }
+    }
+
+    @Test("a copy of another history proves nothing")
+    func otherHistory() async throws {
+        let directory = try TestDirectory.make()
+        defer { directory.remove() }
+        let putBack = try directory.snapshot()
+        var copy = ""
+        try await TestKMS.run(on: directory) { kms in
+            let app = try await kms.app("web")
+            for number in 0..<5 { try await kms.signingKey("k\(number)", app) }
+            copy = try directory.copyBackup(clockOffset: 3_600)
+        }
+        let proof = try #require(directory.files["backup.status"].content)
+        try putBack()
+        try directory.files["backup.status"].write(proof)
+        try await TestKMS.run(on: directory) { kms in
+            try await kms.signingKey("other", kms.app("web"))
+            #expect(try await kms.backupProblems().contains(.backupOnDataDisk))
+            #expect(try !directory.testBackup(copy).isContinued)
+            #expect(try await kms.backupProblems().contains(.backupOnDataDisk))
+            expectFailure(.data, "would take \(copy)") { try directory.copyBackup() }
+        }
+    }
+
+    @Test("after a rotation, the old key opens nothing in kmsd's folders or in the copy, and status names replaced data")
+    func rotation() async throws {
+        let directory = try TestDirectory.make()
+        defer { directory.remove() }
+        var app: TestKMS.TestApp?
+        try await TestKMS.run(on: directory) { app = try await $0.app("web") }
+        _ = try TLSKeyRotation.run(in: directory, masterKey: .init())
+        let replaced = try #require(directory.backUpIfDue() ? directory.restore().keptData : nil)
+        let first = try directory.copyBackup()
+        var oldKeys: [MasterKey] = []
+        for _ in 0..<2 {
+            oldKeys.append(try directory.currentKey)
+            _ = try MasterKeyRotation(directory, from: .init()) { _ in .file }.run()
+        }
+        try directory.copyBackup()
+        let folders = [directory.path, KeyFolder(of: directory).path, directory.backups.path, Path.parent(of: first)]
+        let files = folders.map(TestFile.init).flatMap { folder in folder.names.map { folder[$0] } }
+        let id = try #require(app).id
+        for key in oldKeys {
+            let engine = try CryptoEngine(masterKey: key, in: ProcessContext.get())
+            #expect(try RetiredKeys(of: directory).predecessors(of: key, in: folders).isEmpty)
+            let boxes = try files.flatMap(Self.boxes)
+            #expect(boxes.count > 20)
+            let kinds: [CryptoEngine.Sealed] = [.appSecret(id: id), .tlsKey(name: "server"), .masterKeyCheck]
+            #expect(!boxes.contains { box in kinds.contains { (try? engine.open(Array(box), as: $0)) != nil } })
+        }
+        #expect(try directory.testBackup(first).masterKey == .current)
+        try directory.backUpIfDue()
+        #expect(BackupStatus.current(in: directory).oldKeyFiles == [replaced])
+    }
+
+    /// The sealed credentials in a database or in a file of revocations.
+    private static func boxes(in file: TestFile) throws -> [Data] {
+        var lines = String(decoding: file.name.hasPrefix("revocations-") ? file.content ?? Data() : Data(), as: UTF8.self)
+        var boxes: [Data] = []
+        if file.content?.starts(with: "SQLite format".utf8) == true {
+            try DatabaseQueue(path: file.path).read { db in
+                let sql = "SELECT sealed_secret FROM app UNION SELECT sealed_key FROM tls_identity UNION SELECT value FROM setting"
+                boxes = try Data.fetchAll(db, sql: sql)
+                lines = try Revocations.lines(in: db).joined()
+            }
+        }
+        return boxes + lines.replacing("\\/", with: "/").split(separator: "\"").compactMap { Data(base64Encoded: String($0)) }
+    }
+}
