@@ -9,7 +9,7 @@ from key_file_host import Host
 from managed import pem
 
 from certificates import HOST
-from processes import free_port, output_of, run, wait_until
+from processes import free_port, output_of, run
 from tls_material import DAY, NOW, make_key
 
 pytestmark = [pytest.mark.slow, backends("fortanix")]

@@ -1,4 +1,4 @@
-"""The first start on the data of 0.5.0 and 0.6.0: its backup, the rows' MACs, and the removal of the master key or its link."""
+"""The first start on the data of 0.5.0 and 0.6.0: its backup, the rows' MACs, and the removal of key or link."""
 
 import base64
 import os
