@@ -47,8 +47,8 @@ package struct BackupChoice: Sendable {
         skipped = unreadable.map { "\($0), which cannot be read" }
         for other in ends where other.path != chosen.path {
             let count = try? other.keys(missingIn: KMSDatabase.openForReading(chosen.path))
-            skipped.append(
-                "\(other.path), which is of another history, with \(count.map(String.init) ?? "maybe") more keys")
+            let keys = count.map { "; keys that only it has: \($0)" } ?? ""
+            skipped.append("\(other.path), which is of another history\(keys)")
         }
         if !acceptsDamage, chosen.verdict?.isAccepted == false,
             let intact = Self.substitute(for: chosen, among: backups)
@@ -68,13 +68,15 @@ package struct BackupChoice: Sendable {
         return ends.map(\.file)
     }
 
+    /// The last backup before a damaged one, if that has no further key.
     private static func substitute(for damaged: BackupFile, among backups: [BackupFile]) -> BackupFile? {
-        guard let later = try? KMSDatabase.openForReading(damaged.path),
-            let earlier = backups.first(where: { backup in
-                backup.verdict?.isAccepted != false
-                    && (try? later.read(backup.content.relation)) ?? .diverged != .diverged
-            }), (try? damaged.keys(missingIn: KMSDatabase.openForReading(earlier.path))) == 0
-        else { return nil }
-        return earlier
+        guard let later = try? KMSDatabase.openForReading(damaged.path) else { return nil }
+        let earlier = backups.first { backup in
+            backup.verdict?.isAccepted != false && (try? later.read(backup.content.relation)) != .diverged
+        }
+        guard let earlier else { return nil }
+        // The positions can be read when the objects cannot.
+        if let newest = damaged.content.newestObject, newest <= earlier.content.position { return earlier }
+        return (try? damaged.keys(missingIn: KMSDatabase.openForReading(earlier.path))) == 0 ? earlier : nil
     }
 }

@@ -21,11 +21,23 @@ struct BackupUpkeep {
         try RevocationFile(of: directory, keys, in: folder).update(from: live)
         let earlier = try RetiredKeys(of: directory).update(folder, under: masterKey)
         var remaining: [String] = []
-        for backup in try BackupFile.all(in: folder).backups where backup.content.hasEarlierKey(than: latest.content) {
-            let old = try earlier.first { try $0.id(in: context) == backup.content.masterKeyID }
+        for backup in try BackupFile.all(in: folder).backups
+        where backup.content.hasEarlierKey(than: latest.content) || hasOldSecrets(backup, like: latest, keys) {
+            let old = try ([masterKey] + earlier).first { try $0.id(in: context) == backup.content.masterKeyID }
             if try old.map({ try reseal(backup.path, from: $0, earlier) }) != true { remaining.append(backup.path) }
         }
         return remaining
+    }
+
+    /// A rotation of release 0.6.0 has left the credentials among the revocations under the old key.
+    private func hasOldSecrets(_ backup: BackupFile, like latest: BackupFile, _ keys: StoreKeys) -> Bool {
+        guard backup.content.newestObject == nil, backup.content.masterKeyID == latest.content.masterKeyID else {
+            return false
+        }
+        let stale = try? KMSDatabase.openForReading(backup.path).read { db in
+            try keys.revocations.resealedEntries(by: keys.engine, from: [], in: db)
+        }
+        return stale?.isEmpty == false
     }
 
     /// Keeps the file's format and history. Returns false for one that is damaged or has no MAC, which stays as it is.

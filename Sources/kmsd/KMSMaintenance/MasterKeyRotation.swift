@@ -155,10 +155,8 @@ package struct MasterKeyRotation {
         let context = keys.engine.context
         let new = try CryptoEngine(masterKey: key, in: context)
         for place in SealedPlace.all { try place.reseal(from: keys.engine, to: new, in: db) }
-        if try db.tableExists("revocation") {
-            let earlier = try earlierKeys.map { try CryptoEngine(masterKey: $0, in: context) }
-            try keys.revocations.reseal(by: new, from: [keys.engine] + earlier, in: db)
-        }
+        let earlier = try earlierKeys.map { try CryptoEngine(masterKey: $0, in: context) }
+        try keys.revocations.reseal(by: new, from: [keys.engine] + earlier, in: db)
         try StoreKeys.writeIDs(of: key, in: db)
         return try StoreKeys.open(new, in: db)
     }

@@ -225,7 +225,7 @@ package struct Restoration: Sendable {
         let (store, masterKeys) = (backup.store, backup.masterKeys)
         let later = LaterRevocations(of: directory, backup: file, store.keys)
         (result.knowsRevocations, result.gaps, result.isResealed) = (
-            !later.entries.isEmpty, later.gaps, masterKeys.isRotated
+            later.hasReadData || !later.entries.isEmpty, later.gaps, masterKeys.isRotated
         )
         result.revocations = try store.pool.write { db in
             var keys = store.keys

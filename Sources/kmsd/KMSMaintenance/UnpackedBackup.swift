@@ -23,7 +23,8 @@ struct UnpackedBackup {
         let file = restoration.file
         try Self.copyDatabase(file, to: temporary, progress)
         let code = try BackupMAC.remove(from: temporary.databaseFile)
-        let (keys, format, isWhole) = try KMSDatabase.openForReading(temporary.databaseFile).read { db in
+        // SQLite cannot commit a transaction that has met a damaged page.
+        let (keys, format, isWhole) = try KMSDatabase.openForReading(temporary.databaseFile).unsafeRead { db in
             let keys = try RestoreKeys(
                 of: file, db, from: restoration.masterKey, for: restoration.tested ?? restoration.directory,
                 isTest: restoration.tested != nil)

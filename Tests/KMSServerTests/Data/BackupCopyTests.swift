@@ -76,7 +76,8 @@ struct BackupCopyTests {
         }
     }
 
-    @Test("after a rotation, the old key opens nothing in kmsd's folders or in the copy, and status names replaced data")
+    @Test(
+        "after a rotation, the old key opens nothing in kmsd's folders or in the copy, and status names replaced data")
     func rotation() async throws {
         let directory = try TestDirectory.make()
         defer { directory.remove() }
@@ -109,15 +110,18 @@ struct BackupCopyTests {
 
     /// The sealed credentials in a database or in a file of revocations.
     private static func boxes(in file: TestFile) throws -> [Data] {
-        var lines = String(decoding: file.name.hasPrefix("revocations-") ? file.content ?? Data() : Data(), as: UTF8.self)
+        var lines = String(
+            decoding: file.name.hasPrefix("revocations-") ? file.content ?? Data() : Data(), as: UTF8.self)
         var boxes: [Data] = []
         if file.content?.starts(with: "SQLite format".utf8) == true {
             try DatabaseQueue(path: file.path).read { db in
-                let sql = "SELECT sealed_secret FROM app UNION SELECT sealed_key FROM tls_identity UNION SELECT value FROM setting"
+                let sql =
+                    "SELECT sealed_secret FROM app UNION SELECT sealed_key FROM tls_identity UNION SELECT value FROM setting"
                 boxes = try Data.fetchAll(db, sql: sql)
                 lines = try Revocations.lines(in: db).joined()
             }
         }
-        return boxes + lines.replacing("\\/", with: "/").split(separator: "\"").compactMap { Data(base64Encoded: String($0)) }
+        return boxes
+            + lines.replacing("\\/", with: "/").split(separator: "\"").compactMap { Data(base64Encoded: String($0)) }
     }
 }

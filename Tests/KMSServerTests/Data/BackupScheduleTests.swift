@@ -13,7 +13,8 @@ import Testing
 struct BackupScheduleTests {
     private static let day: Int64 = 86_400
 
-    @Test("are due at first, after a new key, a deletion, a revocation, a day, damage and their loss, and not otherwise")
+    @Test(
+        "are due at first, after a new key, a deletion, a revocation, a day, damage and their loss, and not otherwise")
     func due() async throws {
         try await TestKMS.run { kms in
             let directory = kms.directory
@@ -24,7 +25,9 @@ struct BackupScheduleTests {
             let admin = try await kms.administrator()
             try await kms.ask(.patch, "/crypto/v1/keys/\(kid)", #"{"description":"new"}"#, as: admin).expect(200)
             #expect(try !directory.backUpIfDue(clockOffset: 80_000))
-            for path in ["/crypto/v1/keys/\(kid)", "/crypto/v1/keys/\(kid)/scheduled_deletion", "/sys/v1/apps/\(app.id)"] {
+            for path in [
+                "/crypto/v1/keys/\(kid)", "/crypto/v1/keys/\(kid)/scheduled_deletion", "/sys/v1/apps/\(app.id)",
+            ] {
                 #expect(try await kms.ask(.delete, path, as: admin).status < 300)
                 #expect(try directory.backUpIfDue(), "\(path)")
             }
@@ -82,7 +85,8 @@ struct BackupScheduleTests {
             let app = try await kms.app("web")
             for number in 0..<4 { try await kms.signingKey("k\(number)", app) }
             if isArchived {
-                let archiver = AuditArchiver(database: kms.core.pool, chain: kms.core.chain, folder: ArchiveFolder(of: directory))
+                let archiver = AuditArchiver(
+                    database: kms.core.pool, chain: kms.core.chain, folder: ArchiveFolder(of: directory))
                 _ = try archiver.archive(through: .max, copiesFirst: true)
                 try archiver.removeArchived()
             }
@@ -91,7 +95,7 @@ struct BackupScheduleTests {
             try await kms.ask(.get, "/sys/v1/backup", as: kms.administrator()).expect(200, TestFile(only).name)
             #expect(try await kms.backupProblems().contains(.backupKept))
             let choice = try BackupChoice(nil, of: directory)
-            #expect(choice.file != only && choice.skipped == ["\(only), which is of another history, with 1 more keys"])
+            #expect(choice.file != only && choice.skipped == ["\(only), which is of another history; keys that only it has: 1"])
             TestFile(only).remove()
             try directory.backUpIfDue()
             #expect(try await !kms.backupProblems().contains(.backupKept))
@@ -125,7 +129,9 @@ struct BackupScheduleTests {
             let new = directory.backups.path + "/new"
             let disk = TestDisk(folders: [TestFile(directory.backups.path), directory.files])
             // The space beyond the headroom, in halves of a backup.
-            for (spare, prunes, deleted) in [(4, true, []), (1, true, [0]), (1, false, []), (-1, true, [0, 1]), (-5, true, [])] {
+            for (spare, prunes, deleted) in [
+                (4, true, []), (1, true, [0]), (1, false, []), (-1, true, [0, 1]), (-5, true, []),
+            ] {
                 for (file, content) in zip(files, contents) { try file.write(content) }
                 disk.set(free: 24_000_000 + spare * contents[0].count / 2)
                 _ = try? directory.backUp(to: new) { $0.prunes = prunes }

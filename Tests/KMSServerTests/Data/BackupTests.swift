@@ -200,7 +200,8 @@ struct BackupTests {
         try await Self.run { stage in
             let live = stage.kms.directory
             func test(with key: TestFile) throws -> BackupTest.KeyStanding {
-                try BackupTest(of: stage.backup.path, live: live, masterKey: MasterKeySource(file: key.path), .init()).run(in: stage.folder.path) { _ in }
+                try BackupTest(of: stage.backup.path, live: live, masterKey: MasterKeySource(file: key.path), .init())
+                    .run(in: stage.folder.path) { _ in }
                     .masterKey
             }
             #expect(try await stage.status().contains("untested_master_key"))
@@ -272,7 +273,8 @@ struct BackupTests {
             }
             let key = try stage.folder["key"].write(#require(live.keyFile.content))
             expectFailure(.inputOutput, "--scratch") {
-                try BackupTest(of: stage.backup.path, live: live, masterKey: MasterKeySource(file: key.path), .init()).run(in: stage.folder.path) { _ in }
+                try BackupTest(of: stage.backup.path, live: live, masterKey: MasterKeySource(file: key.path), .init())
+                    .run(in: stage.folder.path) { _ in }
             }
             #expect(stage.folder.names == ["backup", "key"])
         }

@@ -44,7 +44,8 @@ struct DamagedBackupTests {
             let intact = try directory.backUp().file
             let newer = try await kms.signingKey("newer", other)
             stage = Stage(
-                directory: directory, victim: victim, victimKey: keys[0], other: other, otherKeys: [keys[1], newer], intact: intact)
+                directory: directory, victim: victim, victimKey: keys[0], other: other, otherKeys: [keys[1], newer],
+                intact: intact)
         }
         try await body(#require(stage))
     }
@@ -60,7 +61,9 @@ struct DamagedBackupTests {
         try await Self.run { stage in
             try stage.damage(sql)
             for _ in 0..<4 { #expect(try stage.directory.backUp().verdict?.grade == .damagedLog) }
-            #expect(try stage.directory.automaticBackups.contains(stage.intact) && stage.directory.automaticBackups.count <= 4)
+            #expect(
+                try stage.directory.automaticBackups.contains(stage.intact)
+                    && stage.directory.automaticBackups.count <= 4)
             try await TestKMS.run(on: stage.directory) { kms in
                 #expect(try await kms.backupProblems().contains(.backupDamaged))
                 // The index reads the records of a block that this process has not written.
@@ -79,7 +82,10 @@ struct DamagedBackupTests {
         "a damaged row grants nothing, and the other keys come back",
         arguments: [
             ("UPDATE sobject SET sealed_value = zeroblob(200) WHERE kid = KID", false),
-            ("UPDATE sobject SET attributes = json_insert(attributes, '$.key_ops[#]', 'EXPORT') WHERE kid = KID", false),
+            (
+                "UPDATE sobject SET attributes = json_insert(attributes, '$.key_ops[#]', 'EXPORT') WHERE kid = KID",
+                false
+            ),
             ("UPDATE sobject SET kid = 'x' || substr(kid, 2) WHERE kid = KID", false),
             ("UPDATE app SET role = 'admin' WHERE app_id = APP", false),
             ("UPDATE app SET sealed_secret = zeroblob(90) WHERE app_id = APP", false),
@@ -89,7 +95,8 @@ struct DamagedBackupTests {
             ("UPDATE account SET name = 'x'", true), ("UPDATE user SET password_hash = 'x'", true),
             ("UPDATE member SET pending = 1", true), ("UPDATE tls_identity SET sealed_key = zeroblob(90)", true),
             ("UPDATE revocation SET line = 'x' || line", true), ("UPDATE audit_head SET mac = zeroblob(32)", true),
-            ("UPDATE row_sum SET box = zeroblob(60)", true), ("INSERT INTO setting VALUES ('allowed-exports', x'00')", true),
+            ("UPDATE row_sum SET box = zeroblob(60)", true),
+            ("INSERT INTO setting VALUES ('allowed-exports', x'00')", true),
         ])
     func row(sql: String, victimSigns: Bool) async throws {
         try await Self.run { stage in
@@ -99,7 +106,9 @@ struct DamagedBackupTests {
             expectFailure(.data, "--accept-damage") { try stage.directory.restore() }
             try stage.directory.restore(acceptsDamage: true)
             try await stage.expectOthersSign(andVictim: victimSigns)
-            let administrators = try await KMSDatabase.openForReading(stage.directory.databaseFile).read { try UserStore.administrators(in: $0) }
+            let administrators = try await KMSDatabase.openForReading(stage.directory.databaseFile).read {
+                try UserStore.administrators(in: $0)
+            }
             #expect(administrators.count == 1)
         }
     }
@@ -135,26 +144,48 @@ struct DamagedBackupTests {
     func replayedRow() async throws {
         try await Self.run { stage in
             try await TestKMS.run(on: stage.directory) { kms in
-                try await kms.ask(.patch, "/sys/v1/apps/\(stage.victim.id)", #"{"enabled":false}"#, as: kms.administrator()).expect(200)
+                try await kms.ask(
+                    .patch, "/sys/v1/apps/\(stage.victim.id)", #"{"enabled":false}"#, as: kms.administrator()
+                ).expect(200)
             }
             let mac = try await DatabaseQueue(path: stage.intact).read { [id = stage.victim.id] db in
-                try String.fetchOne(db, sql: "SELECT quote(mac) FROM row_mac WHERE id = ? AND kind = 'app'", arguments: [id])
+                try String.fetchOne(
+                    db, sql: "SELECT quote(mac) FROM row_mac WHERE id = ? AND kind = 'app'", arguments: [id])
             }
-            try stage.damage("UPDATE app SET enabled = 1; UPDATE row_mac SET mac = \(mac ?? "") WHERE id = APP AND kind = 'app'")
+            try stage.damage(
+                "UPDATE app SET enabled = 1; UPDATE row_mac SET mac = \(mac ?? "") WHERE id = APP AND kind = 'app'")
             try stage.directory.backUp()
             try stage.directory.restore(acceptsDamage: true)
             try await stage.expectOthersSign(andVictim: false)
         }
     }
 
+    @Test("an unreadable page of the audit log costs no key")
+    func page() async throws {
+        try await Self.run { stage in
+            let database = TestFile(stage.directory.databaseFile)
+            var content = try #require(database.content)
+            let start = try await Self.start(ofTree: "audit", in: database)
+            content.replaceSubrange(start..<start + 4_096, with: repeatElement(0xFF, count: 4_096))
+            try database.write(content)
+            #expect(try stage.directory.backUp().verdict?.grade == .damaged)
+            try stage.directory.restore()
+            try await stage.expectOthersSign(andVictim: true)
+        }
+    }
+
+    /// The offset of the first page of a table or an index.
+    private static func start(ofTree name: String, in file: TestFile) async throws -> Int {
+        let sql = "SELECT (rootpage - 1) * 4096 FROM sqlite_master WHERE name = ?"
+        return try #require(
+            await DatabaseQueue(path: file.path).read { try Int.fetchOne($0, sql: sql, arguments: [name]) })
+    }
+
     @Test("a flipped bit in the file costs at most its row", arguments: ["sobject", "sobject_by_kid", "audit"])
     func file(tree: String) async throws {
         try await Self.run { stage in
             let backup = TestFile(try stage.directory.backUp().file)
-            let page = try await DatabaseQueue(path: backup.path).read { db in
-                try Int.fetchOne(db, sql: "SELECT rootpage FROM sqlite_master WHERE name = ?", arguments: [tree])
-            }
-            let content = try #require(backup.content).dropFirst((try #require(page) - 1) * 4_096)
+            let content = try #require(backup.content).dropFirst(await Self.start(ofTree: tree, in: backup))
             try backup.flipBit(at: try #require(content.firstRange(of: stage.victimKey.utf8)).lowerBound)
             expectFailure(.data, "--accept-damage") { try stage.directory.restore(from: backup.path) }
             try stage.directory.restore(from: backup.path, acceptsDamage: true)

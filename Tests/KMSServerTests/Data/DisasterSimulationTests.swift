@@ -10,7 +10,8 @@ import Testing
 
 @Suite("Random changes among flipped bits, rollbacks, clock steps, failing disks and lost machines")
 struct DisasterSimulationTests {
-    @Test("whenever status says ok, the copies alone give every key, and nothing revoked signs", arguments: UInt64(1)...4)
+    @Test(
+        "whenever status says ok, the copies alone give every key, and nothing revoked signs", arguments: UInt64(1)...4)
     func simulation(seed: UInt64) async throws {
         let directory = try TestDirectory.make()
         defer { directory.remove() }
@@ -59,7 +60,8 @@ private final class World {
         switch event {
         case .backUp: try backUp()
         case .copy: if (try? directory.copyBackup(clockOffset: clockOffset)) != nil { isCopyDamaged = false }
-        case .stepClock: clockOffset = [-30 * 86_400, -3_600, 0, 3_600, 30 * 86_400].randomElement(using: &machine.chance) ?? 0
+        case .stepClock:
+            clockOffset = [-30 * 86_400, -3_600, 0, 3_600, 30 * 86_400].randomElement(using: &machine.chance) ?? 0
         case .flipBitInCopy:
             let copy = TestFile(try BackupChoice(directory.folder("elsewhere").path, of: directory).file)
             // The last bytes are the MAC, so that the file stays readable.
@@ -96,14 +98,17 @@ private final class World {
             try await machine.serve { await $0.core.backups.exchangeRevocations(with: $0.core) }
             try putBack()
         case .damagedRecord:
-            try directory.damage("UPDATE audit SET record = record || ' ' WHERE sequence = (SELECT count - 1 FROM audit_head)")
+            try directory.damage(
+                "UPDATE audit SET record = record || ' ' WHERE sequence = (SELECT count - 1 FROM audit_head)")
         case .damagedKey:
             try await machine.serve { try await $0.signingKey("doomed", #require(machine.witness).app) }
             try backUp()
             try directory.damage("UPDATE sobject SET sealed_value = zeroblob(200) WHERE name = 'doomed'")
         case .lostMachine:
             try await repair()
-            for folder in [directory.path, directory.backups.path, KeyFolder(of: directory).path] { TestFile(folder).remove() }
+            for folder in [directory.path, directory.backups.path, KeyFolder(of: directory).path] {
+                TestFile(folder).remove()
+            }
             try restoreCopies(to: directory)
         }
         try await serve(steps: 5)
@@ -138,7 +143,8 @@ private final class World {
     }
 
     private func restoreCopies(to target: DataDirectory) throws {
-        try target.restore(from: directory.folder("elsewhere").path, key: directory.folder("safe-elsewhere")["master.key"])
+        try target.restore(
+            from: directory.folder("elsewhere").path, key: directory.folder("safe-elsewhere")["master.key"])
     }
 
     private func restoreCopies(of live: TestKMS) async throws {

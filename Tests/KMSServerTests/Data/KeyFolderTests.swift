@@ -89,7 +89,8 @@ struct KeyFolderTests {
             5 1 0:51 / /run rw - tmpfs tmpfs rw
             """
         let paths = ["/var/lib/kmsd/data", "/my keys", "/var/lib/kmsd-key", "/anonymous", "/run/key"]
-        #expect(paths.map { Mount(of: $0, in: table)?.lifetime } == [.disk, .disk, .container, .anonymousVolume, .boot])
+        #expect(
+            paths.map { Mount(of: $0, in: table)?.lifetime } == [.disk, .disk, .container, .anonymousVolume, .boot])
         #expect(Mount.Lifetime.container < .anonymousVolume)
         let vfs = "1 0 8:1 /var/lib/docker/vfs/dir/0f / rw - ext4 /dev/sda1 rw"
         #expect([false, true].map { Mount(of: "/key", in: vfs, isInImage: $0)?.lifetime } == [.disk, .container])

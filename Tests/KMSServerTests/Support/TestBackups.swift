@@ -37,7 +37,9 @@ extension DataDirectory {
     }
 
     @discardableResult
-    func backUp(to file: String? = nil, clockOffset: Int64 = 0, _ adjust: (inout Backup) -> Void = { _ in }) throws -> Backup.Result {
+    func backUp(to file: String? = nil, clockOffset: Int64 = 0, _ adjust: (inout Backup) -> Void = { _ in }) throws
+        -> Backup.Result
+    {
         var backup = Backup(of: self, to: file)
         backup.masterKey = try currentKey
         backup.environment = .test(clockOffset: clockOffset)
@@ -72,7 +74,9 @@ extension DataDirectory {
 
     /// Restores what kmsd's own folder, or the given file or folder, stands for.
     @discardableResult
-    func restore(from source: String? = nil, key: TestFile? = nil, acceptsDamage: Bool = false) throws -> Restoration.Result {
+    func restore(from source: String? = nil, key: TestFile? = nil, acceptsDamage: Bool = false) throws
+        -> Restoration.Result
+    {
         let choice = try BackupChoice(source, of: self, acceptsDamage: acceptsDamage)
         var restoration = Restoration(of: choice.file, to: self, masterKey: .init(file: key?.path))
         restoration.replaces = true

@@ -47,7 +47,9 @@ struct KeyFileDeletionTests {
             try $0.write(SimulatedOperator.newKey().pem().text, to: "a.key")
         },
         Case("If it has one with this key, add --allow-no-backup") { $0.group.backup = nil },
-        Case("does that soon. Or add --allow-no-backup") { $0.group.backup = LastBackup(startedAt: nil, hasFailed: false) },
+        Case("does that soon. Or add --allow-no-backup") {
+            $0.group.backup = LastBackup(startedAt: nil, hasFailed: false)
+        },
         Case("does that soon. Or add --allow-no-backup") { $0.group.backup = backup(afterKeys: -1) },
         Case("does that soon. Or add --allow-no-backup") { $0.group.backup = backup(afterKeys: 0) },
         Case("as backup.md says. Or add --allow-no-backup") { $0.group.backup?.isOnDataDisk = true },

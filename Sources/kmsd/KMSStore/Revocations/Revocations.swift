@@ -149,9 +149,18 @@ package struct Revocations: Sendable {
 
     /// Brings the secrets in the stored entries under the present master key.
     package func reseal(by engine: CryptoEngine, from earlier: [CryptoEngine], in db: Database) throws {
+        for entry in try resealedEntries(by: engine, from: earlier, in: db) { try store(entry, in: db) }
+    }
+
+    /// The stored entries that have a secret under another master key, in their new form.
+    package func resealedEntries(by engine: CryptoEngine, from earlier: [CryptoEngine], in db: Database) throws
+        -> [Entry]
+    {
+        guard try db.tableExists("revocation") else { return [] }
+        // A key's entry has no secret.
         let sql = "SELECT line FROM revocation WHERE subject < 'key' OR subject >= 'login'"
-        for entry in try String.fetchAll(db, sql: sql).compactMap(entry) {
-            if let changed = try Self.resealed(entry, by: engine, from: earlier) { try store(changed, in: db) }
+        return try String.fetchAll(db, sql: sql).compactMap(entry).compactMap {
+            try Self.resealed($0, by: engine, from: earlier)
         }
     }
 
