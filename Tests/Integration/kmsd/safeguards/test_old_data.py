@@ -102,6 +102,7 @@ def test_old_data_from_a_grace_period(kms, clock, tmp_path, way):
     kms.stop()
     copy = shutil.copytree(kms.data, tmp_path / "copy")
     if way == "directory":
+        shutil.copytree(kms.master_key_file.parent, tmp_path / "copy-key")
         kms.data = copy
     elif way == "database file":
         kms.start()
@@ -109,6 +110,8 @@ def test_old_data_from_a_grace_period(kms, clock, tmp_path, way):
         kms.stop()
         for name in ("kmsd.sqlite", "audit.journal-0", "audit.journal-1"):
             shutil.copy2(copy / name, kms.data)
+        # With its revocations, kmsd would repeat the cancellation.
+        shutil.rmtree(kms.backups)
     elif way == "long stop":
         clock.set(end - 5)
     kms.start()
