@@ -1,6 +1,7 @@
 """Programs that use the module, and kmsd's commands that look at every key."""
 
 import os
+import statistics
 import subprocess
 import sys
 from collections.abc import Callable
@@ -70,11 +71,35 @@ def kmsd(*command: str) -> Callable[[Stage], float]:
     return run
 
 
+def slowest_signature(stage: Stage) -> float:
+    """While the server's backup would be written and checked. A failed signature ends the run."""
+    signer = stage.kms.administrator()
+    kid = signer.json("GET", "/crypto/v1/keys?limit=1")[0]["kid"]
+    request = {"key": {"kid": kid}, "hash_alg": "SHA256", "data": "AAAA"}
+    program = Path(f"/proc/{stage.kms.pid}/exe").resolve()
+    times: list[float] = []
+    command: list[str | Path] = [program, "backup", "--automatic", "--data", stage.kms.data]
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL) as backup:
+        while not times or backup.poll() is None:
+            times.append(elapsed(lambda: signer.send("POST", "/crypto/v1/sign", request)))
+    if backup.returncode != 0:
+        raise Failure("the backup has failed")
+    return max(times) * 1000
+
+
+def backup_status(stage: Stage) -> float:
+    reader = stage.kms.administrator()
+    return statistics.median(elapsed(lambda: reader.send("GET", "/sys/v1/backup")) for _ in range(9)) * 1000
+
+
 RESTORE = kmsd("restore", "--data", "{new}", "--master-key-file", "{data}-key/master.key", "{backup}")
 
 MEASURES = [
     Measure("`openssl` signs with one key, by the engine", "keys", openssl),
     Measure("The module finds a key by its label", "keys", by_label, " ms", CONSTANT),
     Measure("`kmsd verify`", "keys", kmsd("verify", "--data", "{data}"), target=LINEAR),
+    Measure("`kmsd backup`, with its check", "keys", kmsd("backup", "--data", "{data}", "{new}"), target=LINEAR),
+    Measure("Slowest signature during a backup", "keys", slowest_signature, " ms"),
+    Measure("The backup's status", "keys", backup_status, " ms", CONSTANT),
     Measure("`kmsd restore`", "keys", RESTORE, target=LINEAR),
 ]

@@ -55,7 +55,7 @@ struct BackupCommand: ParsableCommand {
     func run() throws {
         let source = try masterKey.source(prompts: copyTo != nil).readingPipe()
         try data.directory.checkModes()
-        if automatic { nice(19) }
+        if automatic { nice(10) }
         guard let copyTo else { return try finish(backUp(with: key(from: source))) }
         let key: MasterKey
         do {

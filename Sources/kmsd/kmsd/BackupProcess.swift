@@ -15,8 +15,9 @@ struct BackupProcess: Sendable {
     @Sendable func run(masterKey: MasterKey?, tell: @Sendable (String) -> Void) throws {
         let process = Process()
         let (input, messages) = (Pipe(), Pipe())
-        // After an upgrade of the package, this is still the server's own version.
-        process.executableURL = URL(filePath: "/proc/\(getpid())/exe")
+        // After an upgrade of the package, that is still the server's own version. A chroot may have no /proc.
+        let program = Path.isTaken("/proc/self/exe") ? "/proc/self/exe" : KMSD.arguments.first ?? ""
+        process.executableURL = URL(filePath: program)
         process.arguments =
             ["backup", "--automatic", "--data", directory.absolutePath]
             + (masterKey == nil ? [] : ["--master-key-file", "/dev/stdin"])

@@ -20,6 +20,7 @@ package final class BackupWatch: Sendable {
     private let lastComplaints: Locked<[String: String]> = Locked([:])
 
     private static var interval: Duration { .seconds(10) }
+    private static var backupFailure: String { "the backup has failed" }
 
     init(_ store: DataStore, logger: Logger) {
         file = store.revocationFile
@@ -30,8 +31,9 @@ package final class BackupWatch: Sendable {
 
     /// Whether the backup folder does not respond.
     var isStalled: Bool { revocations.isOverdue || backups.isOverdue }
-    /// Whether the last attempt to read or write that folder has failed.
-    var hasFailed: Bool { lastComplaints.withLock { !$0.isEmpty } }
+    /// Whether the last attempt to read or write that folder has failed. `BackupStatus` speaks for the backup itself,
+    /// which a command may have repeated.
+    var hasFailed: Bool { lastComplaints.withLock { $0.keys.contains { $0 != Self.backupFailure } } }
 
     /// A failure is no reason not to start: the upgrade itself loses nothing.
     static func backUpBeforeUpgrade(_ directory: DataDirectory, _ write: @escaping Writer, logger: Logger) async {
@@ -88,15 +90,23 @@ package final class BackupWatch: Sendable {
                 }
                 if current.isDue, current.next <= .now {
                     let start = ContinuousClock.now
-                    current.isDue = !attempt("the backup has failed") {
-                        try write(masterKey) { [logger] in logger.error("\($0)") }
-                    }
-                    if !current.isDue { logger.info("backed up", metadata: ["folder": "\(directory.backups.path)"]) }
+                    current.isDue = !backUp(directory, write)
                     current.next = .now + BackupSchedule.pause(after: .now - start, hasFailed: current.isDue)
                 }
                 state.withLock { [current] in $0 = current }
             }
         }
+    }
+
+    private func backUp(_ directory: DataDirectory, _ write: Writer) -> Bool {
+        let isDone = attempt(Self.backupFailure) { try write(masterKey) { [logger] in logger.error("\($0)") } }
+        if isDone {
+            logger.info("backed up", metadata: ["folder": "\(directory.backups.path)"])
+        } else {
+            // A killed process has recorded nothing.
+            try? BackupStatus.update(in: directory) { $0.hasFailed = true }
+        }
+        return isDone
     }
 
     private struct State {
