@@ -111,7 +111,7 @@ paths:
                   newer_revocation_at: { $ref: '#/components/schemas/Time' }
                   unresponsive: { type: boolean, description: The backup folder does not respond }
                   damaged: { type: boolean, description: The check of the latest backup has found damage }
-                  copy_failed: { type: boolean, description: The latest `kmsd backup --copy-to` has failed }
+                  failed_copies: { type: array, items: { type: string }, description: The folders into which the last copy has failed }
                   unrelated_files: { type: array, items: { type: string }, description: Some of the backups that the live data does not continue }
                   old_key_files: { type: array, items: { type: string }, description: Some of kmsd's files that an earlier master key opens }
                   master_key_on_data_disk: { type: boolean, description: The tested copy of the master key is not known to survive kmsd's disk }

@@ -16,7 +16,8 @@ package struct LastBackup: Codable, Sendable {
     package var isUnresponsive: Bool?
     /// The check of kmsd's latest backup has found damage.
     package var isDamaged: Bool?
-    package var hasCopyFailed: Bool?
+    /// The folders into which kmsd's last copy has failed.
+    package var failedCopies: [String]?
     /// Some of the backups that kmsd keeps because its data does not continue them.
     package var unrelatedFiles: [String]?
     /// Some of kmsd's files that an earlier master key opens.
@@ -78,7 +79,7 @@ package struct LastBackup: Codable, Sendable {
         case testedAt = "tested_at"
         case isUnresponsive = "unresponsive"
         case isDamaged = "damaged"
-        case hasCopyFailed = "copy_failed"
+        case failedCopies = "failed_copies"
         case unrelatedFiles = "unrelated_files"
         case oldKeyFiles = "old_key_files"
         case failed

@@ -76,6 +76,7 @@ package struct Backup: Sendable {
             guard let masterKey, written.verdict != nil, written.content.newestObject != nil else { return result }
             result.oldKeyFiles =
                 try BackupUpkeep(folder: folder.path, directory: directory, masterKey: masterKey).run(after: written)
+                .oldKeyFiles
                 + BackupSchedule.replacedData(of: directory, before: written.content)
             return result
         }
@@ -120,7 +121,7 @@ package struct Backup: Sendable {
             status.isDamaged = verdict.grade != .intact
             guard verdict.isAccepted else { return }
             status.lastSuccess = backup.time
-            if isElsewhere { status.record(copy: backup, at: environment.now()) }
+            if isElsewhere { status.record(.init(of: backup, at: place, environment)) }
         }
     }
 

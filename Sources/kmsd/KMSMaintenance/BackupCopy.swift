@@ -23,7 +23,7 @@ package struct BackupCopy {
     package init(of directory: DataDirectory, to folder: String, masterKey: MasterKey, _ environment: BackupEnvironment)
     {
         self.directory = directory
-        self.folder = DataDirectory(folder).path
+        self.folder = DataDirectory(folder).absolutePath
         self.masterKey = masterKey
         self.environment = environment
     }
@@ -36,11 +36,17 @@ package struct BackupCopy {
             try checkFolder()
             var schedule = BackupSchedule(of: directory, masterKey: masterKey)
             if try schedule.isDue(at: environment.now()) { try backUp() }
-            return try BackupRetention.locking(folder) { try test(oldKeyFiles: copy(onPrune)) }
+            return try BackupRetention.locking(folder) { try test(after: copyLatest(onPrune)) }
         } catch {
-            try? BackupStatus.update(in: directory) { $0.hasCopyFailed = true }
+            Self.recordFailure(of: directory, to: folder, environment)
             throw error
         }
+    }
+
+    package static func recordFailure(of directory: DataDirectory, to folder: String, _ environment: BackupEnvironment)
+    {
+        let place = DataDirectory(folder).absolutePath
+        try? BackupStatus.update(in: directory) { $0.recordFailure(ofCopyTo: place, at: environment.now().seconds) }
     }
 
     private func checkFolder() throws(StartError) {
@@ -56,8 +62,17 @@ package struct BackupCopy {
         }
     }
 
+    /// While a slow disk takes its time, the server can supersede the source.
+    private func copyLatest(_ onPrune: (String) -> Void) throws -> BackupUpkeep.Result {
+        do {
+            return try copy(onPrune)
+        } catch let error as StartError where error.cause == .noInput {
+            return try copy(onPrune)
+        }
+    }
+
     /// Beside a damaged backup, the last accepted one is needed too.
-    private func copy(_ onPrune: (String) -> Void) throws -> [String] {
+    private func copy(_ onPrune: (String) -> Void) throws -> BackupUpkeep.Result {
         let key = try BackupKey(masterKey)
         let id = try masterKey.id(in: ProcessContext.get())
         let checked = try BackupRetention(in: directory.backups.path, of: directory).own
@@ -65,6 +80,13 @@ package struct BackupCopy {
         guard let latest = checked.first else {
             throw StartError(
                 "\(directory.backups.path) has no checked backup; start kmsd once, and try again", .noInput)
+        }
+        if let foreign = try BackupFile.all(in: folder).backups.first(where: {
+            !$0.content.isOfSameKMS(as: latest.content)
+        }) {
+            throw StartError(
+                "\(foreign.path) is a backup of another KMS, so nothing was copied; give each KMS its own folder",
+                .cannotCreate)
         }
         for backup in [checked.first { $0.verdict?.isAccepted == true }, latest].compactMap(\.self) {
             let target = "\(folder)/\(backup.path.split(separator: "/").last ?? "")"
@@ -89,7 +111,7 @@ package struct BackupCopy {
     }
 
     /// The MAC shows that these are the bytes that the restore's checks have accepted.
-    private func test(oldKeyFiles: [String]) throws -> Result {
+    private func test(after upkeep: BackupUpkeep.Result) throws -> Result {
         let choice = try BackupChoice(folder, of: directory)
         let live = try KMSDatabase.openWithoutTrace(directory.databaseFile)
         defer { try? live.close() }
@@ -107,14 +129,25 @@ package struct BackupCopy {
             throw StartError(
                 "the latest backup was copied, but kmsd's data is damaged; kmsd backup has the remedy", .data)
         }
-        try BackupStatus.update(in: directory) { $0.record(copy: backup, at: environment.now()) }
-        return Result(choice: choice, time: backup.time, oldKeyFiles: oldKeyFiles)
+        if let file = upkeep.laterRevocations {
+            throw StartError(
+                "a restore from \(folder) would repeat revocations that this KMS lacks. If its machine was put back, copy "
+                    + "\(file) into \(directory.backups.path), and kmsd repeats them; if a clone has written that file, delete it",
+                .data)
+        }
+        var copy = BackupStatus.Copy(of: backup, at: backup.path, environment)
+        let others = choice.otherEnds.filter { (try? $0.keys(missingIn: live)) != 0 }
+        copy.unrelatedFiles = others.prefix(BackupStatus.maxFiles).map(\.path)
+        copy.oldKeyFiles = Array(upkeep.oldKeyFiles.prefix(BackupStatus.maxFiles))
+        try BackupStatus.update(in: directory) { $0.record(copy) }
+        return Result(choice: choice, time: backup.time, oldKeyFiles: upkeep.oldKeyFiles)
     }
 }
 
-extension BackupStatus {
-    mutating func record(copy backup: BackupFile, at now: Timestamp) {
-        copy = Copy(backup.content, time: backup.time, testedAt: now.seconds)
-        hasCopyFailed = false
+extension BackupStatus.Copy {
+    /// - Parameter path: "-" for a pipe.
+    init(of backup: BackupFile, at path: String, _ environment: BackupEnvironment) {
+        let file = path == "-" ? path : DataDirectory(path).absolutePath
+        self.init(backup.content, time: backup.time, testedAt: environment.now().seconds, file: file)
     }
 }

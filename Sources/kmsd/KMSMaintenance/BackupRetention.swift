@@ -41,9 +41,10 @@ struct BackupRetention: Sendable {
         return try lock.holding(body)
     }
 
-    /// Keeps the two latest backups, the last one of each of the latest seven days that have one, and among those days the
-    /// last one with an erased key. A damaged backup supersedes only those with the same damage, and one without a
-    /// verdict supersedes none.
+    /// Keeps the two latest backups, and the last one of each of the latest seven days that have one. Of those days, it also
+    /// keeps the last one with an erased key, and the last one that the previous release can open.
+    ///
+    /// A damaged backup supersedes only those with the same damage, and one without a verdict supersedes none.
     func deleteSuperseded(by latest: BackupFile) throws(StartError) {
         guard latest.verdict != nil else { return }
         let candidates = own.filter { backup in
@@ -51,10 +52,12 @@ struct BackupRetention: Sendable {
                 && BackupVerdict.is(latest.verdict, asGoodAs: backup.verdict)
         }
         var days: Set<Int64> = []
-        let lastWithErased = candidates.first { $0.hasAny(of: erased) }
+        let lastOfTheirKind = [
+            candidates.first { $0.hasAny(of: erased) }, candidates.first { $0.content.format < latest.content.format },
+        ].map { $0?.path }
         for (index, backup) in candidates.enumerated() {
             let isLastOfDay = days.insert(backup.time / 86_400).inserted
-            let isKept = days.count <= Self.keptDays && (isLastOfDay || backup.path == lastWithErased?.path)
+            let isKept = days.count <= Self.keptDays && (isLastOfDay || lastOfTheirKind.contains(backup.path))
             guard index >= 2, !isKept, backup.path != latest.path, Path.link(at: backup.path) == nil else { continue }
             guard unlink(backup.path) == 0 else { throw StartError(cannot: "delete \(backup.path)", errno) }
         }

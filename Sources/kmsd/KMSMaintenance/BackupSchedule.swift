@@ -51,7 +51,7 @@ package struct BackupSchedule: Sendable {
             latest.verdict?.grade == .intact || !isFirstLook
         else { return true }
         let known = latest.content
-        return live.newestObject ?? 0 > known.position || live.lastRevocation != known.lastRevocation
+        return known.lacksObject(of: live) || live.lastRevocation != known.lastRevocation
             || live.masterKeyID != known.masterKeyID || survey.isOvertaken && live.records > known.records
     }
 

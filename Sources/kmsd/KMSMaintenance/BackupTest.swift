@@ -18,6 +18,8 @@ package struct BackupTest {
     }
 
     package let choice: BackupChoice
+    /// The file or folder as the operator has named it.
+    private let given: String
     private let live: DataDirectory
     private let masterKey: MasterKeySource
     private let environment: BackupEnvironment
@@ -28,7 +30,13 @@ package struct BackupTest {
     package init(of file: String?, live: DataDirectory, masterKey: MasterKeySource, _ environment: BackupEnvironment)
         throws
     {
-        choice = try BackupChoice(file, of: live)
+        do {
+            choice = try BackupChoice(file, of: live)
+        } catch {
+            try? Self.forgetCopy(at: file ?? live.backups.path, of: live)
+            throw error
+        }
+        given = file ?? live.backups.path
         self.live = live
         self.masterKey = masterKey
         self.environment = environment
@@ -38,7 +46,8 @@ package struct BackupTest {
                 "\(path) is kmsd's own master key file, which would be lost with this machine; specify your copy",
                 .usage)
         }
-        try live.refuseOwnFolder(Path.parent(of: path), for: path)
+        // Another machine may have both in one folder, just for the test.
+        if Path.isTaken(live.databaseFile) { try live.refuseOwnFolder(Path.parent(of: path), for: path) }
     }
 
     package func run(
@@ -46,6 +55,7 @@ package struct BackupTest {
     )
         throws -> Result
     {
+        if !isPiped, !Path.isTaken(file) { try? Self.forgetCopy(at: given, of: live) }
         if !isPiped { try checkSpace(in: scratch) }
         guard let folder = TemporaryPath.makeFolder(scratch + "/kmsd-test-") else {
             throw StartError(cannot: "create a directory in \(scratch)", errno)
@@ -65,10 +75,10 @@ package struct BackupTest {
             KeyFolder(of: live).takeKey(from: live, isTested: true, tell: tell)
         }
         guard let backup, try readLive({ try backup.isContinued(by: $0) }) == true else {
-            try forgetCopy()
+            try Self.forgetCopy(at: given, of: live)
             return Result(restored: restored, masterKey: .current, isContinued: false)
         }
-        if isElsewhere { try BackupStatus.update(in: live) { $0.record(copy: backup, at: environment.now()) } }
+        if isElsewhere { try BackupStatus.update(in: live) { $0.record(.init(of: backup, at: file, environment)) } }
         return Result(restored: restored, masterKey: .current, isContinued: true)
     }
 
@@ -88,13 +98,17 @@ package struct BackupTest {
             if isCurrent { try? TestedMasterKey(in: live).forget() }
             throw refusal.reason
         } catch let error as StartError where error.cause == .data {
-            try? forgetCopy()
+            try? Self.forgetCopy(at: given, of: live)
             throw error
         }
     }
 
-    private func forgetCopy() throws {
-        guard isElsewhere, BackupStatus.current(in: live).copy != nil else { return }
+    /// Ends status's trust in the copy that is this file, or in this folder.
+    private static func forgetCopy(at path: String, of live: DataDirectory) throws {
+        guard let file = BackupStatus.current(in: live).copy?.file else { return }
+        let places = file == "-" ? [file] : [file, Path.parent(of: file)]
+        let isSame = FileIdentity(of: path).map(places.map(FileIdentity.init).contains) == true
+        guard isSame || places.contains(path == "-" ? path : DataDirectory(path).absolutePath) else { return }
         try BackupStatus.update(in: live) { $0.copy = nil }
     }
 

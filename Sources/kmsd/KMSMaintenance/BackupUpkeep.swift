@@ -6,27 +6,41 @@ internal import KMSSupport
 
 /// Gives a locked folder of backups what a restore needs beside them, and leaves nothing there that an earlier master key opens.
 struct BackupUpkeep {
+    struct Result {
+        /// The backups that an earlier key still opens.
+        var oldKeyFiles: [String] = []
+        /// The file of revocations, if it has some that the live data lacks.
+        var laterRevocations: String?
+    }
+
     let folder: String
     let directory: DataDirectory
     let masterKey: MasterKey
 
-    /// - Returns: the backups that an earlier key still opens.
-    func run(after latest: BackupFile) throws -> [String] {
+    func run(after latest: BackupFile) throws -> Result {
         try BackupRetention(in: folder, of: directory, sparesUnchecked: folder != directory.backups.path)
             .deleteSuperseded(by: latest)
         let context = try ProcessContext.get()
         let live = try KMSDatabase.openWithoutTrace(directory.databaseFile)
         defer { try? live.close() }
         let keys = try live.read { db in try StoreKeys.open(CryptoEngine(masterKey: masterKey, in: context), in: db) }
-        try RevocationFile(of: directory, keys, in: folder).update(from: live)
+        var result = Result()
+        let file = RevocationFile(of: directory, keys, in: folder)
+        try file.update(from: live)
+        if !file.unapplied.withLock({ $0.isEmpty }) { result.laterRevocations = file.path }
         let earlier = try RetiredKeys(of: directory).update(folder, under: masterKey)
-        var remaining: [String] = []
-        for backup in try BackupFile.all(in: folder).backups
+        // Also the operator's, such as kmsd-monday.
+        let names = ((try? GivenFile.names(inFolder: folder)) ?? []).filter {
+            $0.hasPrefix("kmsd-") && !$0.contains(".unfinished-")
+        }
+        for backup in names.sorted().compactMap({ BackupFile("\(folder)/\($0)") })
         where backup.content.hasEarlierKey(than: latest.content) || hasOldSecrets(backup, like: latest, keys) {
             let old = try ([masterKey] + earlier).first { try $0.id(in: context) == backup.content.masterKeyID }
-            if try old.map({ try reseal(backup.path, from: $0, earlier) }) != true { remaining.append(backup.path) }
+            if try old.map({ try reseal(backup.path, from: $0, earlier) }) != true {
+                result.oldKeyFiles.append(backup.path)
+            }
         }
-        return remaining
+        return result
     }
 
     /// A rotation of release 0.6.0 has left the credentials among the revocations under the old key.

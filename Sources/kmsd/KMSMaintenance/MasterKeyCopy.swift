@@ -18,9 +18,23 @@ package struct MasterKeyCopy {
         guard !KeyFolder(of: directory).has(file) else {
             throw StartError("\(file) is kmsd's own master key file; specify another folder", .usage)
         }
-        guard AtomicFile(file) != nil else {
+        guard let probe = AtomicFile(file) else {
             throw StartError(cannot: "write \(file)", errno, otherwise: .cannotCreate)
         }
+        var status = stat()
+        guard fstat(probe.descriptor, &status) == 0, status.st_mode & 0o007 == 0 else {
+            throw StartError("other users could read a file in \(folder); mount its disk with umask=077", .permission)
+        }
+    }
+
+    /// An earlier copy gets a name that the operator deletes later, so it must be a key of this KMS.
+    package func requireOwn(before current: MasterKey) throws {
+        guard Path.isTaken(file) else { return }
+        let known = try [current] + RetiredKeys(of: directory).predecessors(of: current, in: [])
+        let id = try MasterKeyFile.read(file)?.id
+        guard try !known.contains(where: { try $0.id(in: ProcessContext.get()) == id }) else { return }
+        throw StartError(
+            "\(file) is no master key of this KMS, so nothing was changed; specify another folder", .cannotCreate)
     }
 
     /// Copies a key file. An earlier copy gets a dated name.

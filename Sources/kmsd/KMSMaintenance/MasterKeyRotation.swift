@@ -71,6 +71,8 @@ package struct MasterKeyRotation {
         return isNeeded ? try folder.freeName() : directory.masterKeyFile
     }
 
+    package var oldKey: MasterKey { store.masterKey.key }
+
     /// In this order; a test stops after each.
     package var steps: [() throws -> Void] { [writeSuccessor, reseal, replaceFile, encryptOldKey, emptyLog] }
 

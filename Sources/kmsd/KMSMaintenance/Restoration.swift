@@ -26,6 +26,10 @@ package struct Restoration: Sendable {
     var tested: DataDirectory?
     package var environment: BackupEnvironment = BackupEnvironment()
 
+    var damageOption: String {
+        "add --accept-damage to \(tested == nil ? "this command" : "a restore"), which keeps all that is intact"
+    }
+
     package init(of file: String, to directory: DataDirectory, masterKey: MasterKeySource) {
         self.file = file
         self.directory = directory
@@ -63,6 +67,8 @@ package struct Restoration: Sendable {
         /// The objects that only the replaced data has, and those that it did not have, and that are usable again.
         package var missingObjects: [String] = []
         package var returnedObjects: [String] = []
+        /// Whether both lists are unknown, because the replaced data cannot be read.
+        package var isKeptDataUnreadable: Bool = false
     }
 
     /// - Parameters:
@@ -128,6 +134,7 @@ package struct Restoration: Sendable {
 
     /// Looks at the first bytes, so that SQLite does not have to with what is none of its files.
     private func checkHeader() throws(StartError) {
+        guard file != "-" else { throw StartError("a restore reads no pipe; save the backup in a file first", .usage) }
         // What is no file, such as a pipe that nobody writes to, must not hold us up.
         let descriptor = open(file, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
         guard descriptor >= 0 else { throw StartError(cannot: "read the backup \(file)", errno) }
@@ -173,6 +180,7 @@ package struct Restoration: Sendable {
             try SettingStore.remove(.journal, in: db)
             try RetentionFile(in: temporary).restore(from: db, isWanted: keepsRetentionFile)
             try FleetStore.markReportsAsRestored(in: db)
+            try KeyStore.derivePKCS11IDs(in: db)
             let postponed = try restartWaitingPeriods(in: db)
             let events = ["Restored from a backup of \(manifest.time)"] + (backup.losses ?? []).map { "Damaged: \($0)" }
             try store.keys.chain.append(events.map { AuditEvent(system: $0) } + postponed, in: db)
@@ -197,7 +205,7 @@ package struct Restoration: Sendable {
             if masterKeys.hasFile { _ = try KeyFolder(of: directory).freeName() }
             try freeze()
             try catchUp(backup, from: Timestamp(iso8601: manifest.time) ?? .never, &result)
-            try compareObjects(in: store, &result)
+            try compareObjects(of: backup, &result)
             try BackupKey(masterKeys.latest).save(in: temporary)
             result.masterKeyFile = try masterKeys.install(for: directory)
         }
@@ -239,19 +247,22 @@ package struct Restoration: Sendable {
         }
     }
 
-    private func compareObjects(in store: DataStore, _ result: inout Result) throws {
+    private func compareObjects(of backup: UnpackedBackup, _ result: inout Result) throws {
         func names(in db: Database) throws -> [String: String] {
             let rows = try Row.fetchAll(db, sql: "SELECT kid, name FROM sobject WHERE \(DeletionSchedule.isNotDeleted)")
             return rows.reduce(into: [:]) { names, row in names[row["kid"] as String? ?? ""] = row["name"] as String? }
         }
+        guard Path.isTaken(directory.databaseFile) else { return }
         // The data is often replaced because it is damaged.
-        guard Path.isTaken(directory.databaseFile),
-            let database = try? KMSDatabase.openWithoutTrace(directory.databaseFile)
-        else { return }
-        defer { try? database.close() }
-        guard let before = try? database.read(names) else { return }
-        let after = try store.pool.read(names)
-        result.missingObjects = before.filter { after[$0.key] == nil }.values.sorted()
+        let database = try? KMSDatabase.openWithoutTrace(directory.databaseFile)
+        defer { try? database?.close() }
+        guard let before = try? database?.read(names) else {
+            result.isKeptDataUnreadable = true
+            return
+        }
+        let after = try backup.store.pool.read(names)
+        result.missingObjects = before.filter { after[$0.key] == nil && !backup.damagedIDs.contains($0.key) }.values
+            .sorted()
         result.returnedObjects = after.filter { before[$0.key] == nil }.values.sorted()
     }
 

@@ -16,8 +16,9 @@ struct RestoreTarget {
 
     /// - Parameter replaces: the directory may have a KMS.
     /// - Throws: `StartError` if the name is taken by anything else but an empty directory or a mount point.
-    init(_ directory: DataDirectory, replaces: Bool) throws(StartError) {
-        try directory.checkName()
+    init(_ given: DataDirectory, replaces: Bool) throws(StartError) {
+        try given.checkName()
+        let directory = Self.following(given)
         self.directory = directory
         let path = directory.path
         let isLink = Path.target(of: path) != path
@@ -29,7 +30,11 @@ struct RestoreTarget {
         func refusal(_ what: String, _ remedy: String) -> StartError {
             StartError("\(path) is \(what); nothing was changed. \(remedy)", .cannotCreate)
         }
-        if isLink { throw refusal("a symbolic link", "Specify a new directory, or the link's target") }
+        if isLink {
+            throw refusal(
+                "a symbolic link of another user",
+                "If you have created it, run: chown -h \(geteuid()) \(path.shellWord)")
+        }
         if isMountPoint {
             guard !replaces || !hasKMS || DirectoryClaim.Command.unfinished(in: directory) != nil else {
                 throw refusal(
@@ -45,6 +50,18 @@ struct RestoreTarget {
             }
             state = .occupied
         }
+    }
+
+    /// Another user's link could lead a restore by root anywhere.
+    private static func following(_ directory: DataDirectory) -> DataDirectory {
+        var path = directory.path
+        var status = stat()
+        for _ in 0..<40 {
+            guard let next = Path.link(at: path), lstat(path, &status) == 0, [0, geteuid()].contains(status.st_uid)
+            else { break }
+            path = DataDirectory(next.hasPrefix("/") ? next : Path.parent(of: path) + "/" + next).path
+        }
+        return DataDirectory(path)
     }
 
     /// Where the present data goes.

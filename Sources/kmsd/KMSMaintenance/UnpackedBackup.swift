@@ -13,6 +13,7 @@ struct UnpackedBackup {
     let isAuthenticated: Bool
     /// Nil for an intact backup. Otherwise a line for each thing that was left out or restricted.
     private(set) var losses: [String]?
+    private(set) var damagedIDs: Set<String> = []
     /// The revocations that must be applied to the salvaged rows.
     private(set) var revocations: [Revocations.Entry] = []
 
@@ -48,9 +49,10 @@ struct UnpackedBackup {
             guard restoration.acceptsDamage else {
                 throw StartError(
                     "\(verification.summary) in the backup \(file), so nothing was restored; specify an earlier backup, "
-                        + "or restore everything that is intact with kmsd restore --accept-damage", .data)
+                        + "or \(restoration.damageOption)", .data)
             }
             try store.pool.close()
+            damagedIDs = Set(verification.damagedRows.map(\.id))
             (losses, revocations) = try Self.salvage(temporary, verification.damagedRows, store.keys)
             store = try Self.open(temporary, keys.ofBackup, progress)
             verification = try Self.verify(store, progress) { _ in }
@@ -71,7 +73,7 @@ struct UnpackedBackup {
         case .whole:
             guard !restoration.acceptsDamage else { return }
             throw StartError(
-                "\(problem), or restore everything that is intact with kmsd restore --accept-damage", .data)
+                "\(problem), or \(restoration.damageOption)", .data)
         case .withoutBackupKey where !hasCode:
             guard !restoration.acceptsUnauthenticated, restoration.tested == nil else { return }
             throw StartError(

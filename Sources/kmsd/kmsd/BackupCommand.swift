@@ -61,7 +61,7 @@ struct BackupCommand: ParsableCommand {
         do {
             key = try DataStore.masterKey(of: data.directory, from: source).key
         } catch {
-            try? BackupStatus.update(in: data.directory) { $0.hasCopyFailed = true }
+            BackupCopy.recordFailure(of: data.directory, to: copyTo, Self.environment)
             throw error
         }
         var written: Backup.Result?
@@ -77,10 +77,7 @@ struct BackupCommand: ParsableCommand {
     private func key(from source: MasterKeySource) throws -> MasterKey? {
         do {
             return try DataStore.masterKey(of: data.directory, from: source).key
-        } catch let error as StartError
-            where source.file == nil && source.variable == nil && masterKey.passphraseFile == nil
-        {
-            Output.line("no master key:  \(error)")
+        } catch is StartError where source.file == nil && source.variable == nil && masterKey.passphraseFile == nil {
             return nil
         }
     }
@@ -111,18 +108,30 @@ struct BackupCommand: ParsableCommand {
     }
 
     private func finish(_ result: Backup.Result) throws {
-        let remedy: String
-        switch result.verdict?.grade {
-        case nil: return Output.line("not checked:    whether a restore accepts it; kmsd test-backup does that")
-        case .intact: return Output.line("checked:        a restore accepts it")
-        case .damagedLog: remedy = "the audit log is damaged, but the backup has every key; to go on with it, run"
-        case .damaged: remedy = "the data is damaged, so the earlier backups stay; to restore all that is intact, run"
+        guard let grade = result.verdict?.grade else {
+            return Output.line(
+                "not checked:    that needs the master key, and this release's data; kmsd test-backup does it")
         }
-        let directory = data.directory.isPackaged ? "" : " --data \(data.directory.path.shellWord)"
-        let problem = StartError(
-            "\(remedy) kmsd restore --replace\(directory)\(file.map { " " + $0.shellWord } ?? "")", .data)
+        guard grade != .intact else { return Output.line("checked:        a restore accepts it") }
+        let problem = StartError(remedy(for: grade), .data)
         guard automatic else { throw problem }
         Output.complain(problem.description)
+    }
+
+    private func remedy(for grade: BackupVerdict.Grade) -> String {
+        guard Settings.retentionProblem(in: data.directory) == nil else {
+            return
+                "correct \(RetentionFile(in: data.directory).path), and back up again; a restore of this backup needs --ignore-retention"
+        }
+        var words = ["kmsd", "restore", "--replace"]
+        if grade == .damaged { words.append("--accept-damage") }
+        if !data.directory.isPackaged { words += ["--data", data.directory.path] }
+        if let keyFile = masterKey.masterKeyFile, !automatic { words += ["--master-key-file", keyFile] }
+        let command = (words + [file].compactMap(\.self)).map(\.shellWord).joined(separator: " ")
+        guard grade == .damaged else {
+            return "the audit log is damaged, but the backup has every key; to go on with it, run \(command)"
+        }
+        return "the data is damaged, so the earlier backups stay; to restore all that is intact, run \(command)"
     }
 
     private func showPruned(_ path: String) {

@@ -43,7 +43,7 @@ struct RestoreCommand: ParsableCommand {
         let directory = data.directory
         let line = ProgressLine(isWanted: progress)
         defer { line.clear() }
-        let choice = try BackupChoice(file, of: directory, acceptsDamage: acceptDamage)
+        let choice = try BackupChoice(file, of: directory)
         var restoration = Restoration(of: choice.file, to: directory, masterKey: try masterKey.source().readingPipe())
         restoration.keepsRetentionFile = !ignoreRetention
         restoration.environment = BackupCommand.environment
@@ -83,10 +83,17 @@ struct RestoreCommand: ParsableCommand {
         Output.line("backup of:      \(result.time) (\(choice.file))")
         for skipped in choice.skipped { Output.line("skipped:        \(skipped)") }
         for loss in result.losses { Output.line("damaged:        \(loss)") }
+        if !result.losses.isEmpty, let earlier = choice.lastAccepted {
+            Output.line("last intact:    \(earlier); backup.md says how to fetch a key from there")
+        }
         let key = result.masterKeyFile ?? "the one in KMSD_MASTER_KEY, which is stored nowhere"
         Output.line("master key:     \(key)\(result.isResealed ? " (not the backup's, but its successor)" : "")")
         Output.line("CA certificate: \(directory.authorityFile) (clients trust this one)")
         if let kept = result.keptData { Output.line("replaced data:  \(kept)") }
+        if result.isKeptDataUnreadable {
+            Output.line(
+                "warning:        the replaced data cannot be read, and may have keys that are newer than the backup")
+        }
         for name in result.missingObjects { Output.line("only there:     \(name.quoted)") }
         for name in result.returnedObjects { Output.line("back again:     \(name.quoted)") }
         if let archives = result.archives {

@@ -45,7 +45,7 @@ struct RotateMasterKey: ParsableCommand {
                 _ = try DataStore.masterKey(of: directory, from: source)
                 try service.stop()
             }
-            new = try rotate(from: source)
+            new = try rotate(from: source, for: copy)
         }
         guard let new else { return }
         if isRunning { Output.line("kmsd.service:   running again") }
@@ -57,7 +57,7 @@ struct RotateMasterKey: ParsableCommand {
         if let copy { try test(copy, of: new.kind, on: backup) }
         var steps = isRunning ? [] : ["start kmsd"]
         if copy == nil { steps.append("copy the new master key elsewhere, and run kmsd test-backup with that copy") }
-        steps.append("kmsd backup --copy-to FOLDER, which also re-encrypts the copies there")
+        steps.append("for each folder of copies: kmsd backup --copy-to FOLDER, which re-encrypts them")
         Output.line("next:           " + steps.joined(separator: "\n                "))
     }
 
@@ -81,7 +81,9 @@ struct RotateMasterKey: ParsableCommand {
         }
     }
 
-    private func rotate(from source: MasterKeySource) throws -> (NewMasterKey, MasterKeyRotation.Result) {
+    private func rotate(from source: MasterKeySource, for copy: MasterKeyCopy?) throws -> (
+        NewMasterKey, MasterKeyRotation.Result
+    ) {
         var new = NewMasterKey.file
         let rotation = try MasterKeyRotation(data.directory, from: source) { place in
             let kind = newMasterKey ?? kind(place)
@@ -94,6 +96,7 @@ struct RotateMasterKey: ParsableCommand {
                 passphraseVariable: "KMSD_NEW_PASSPHRASE")
             return new
         }
+        try copy?.requireOwn(before: rotation.oldKey)
         let result = try rotation.run()
         switch result.newKey {
         case .file(let path, let isWrapped):

@@ -53,6 +53,66 @@ struct BackupCopyTests {
         }
     }
 
+    @Test("a failed test withdraws only the copy that it has tested, and a success elsewhere hides no failure")
+    func twoFolders() async throws {
+        try await TestKMS.run { kms in
+            let directory = kms.directory
+            let first = try directory.copyBackup()
+            let folder = Path.parent(of: try directory.copyBackup(to: "elsewhere-2"))
+            try directory.testBackup()
+            try TestFile(first).write([1])
+            #expect(throws: StartError.self) { try directory.testBackup(first) }
+            #expect(try await kms.backupProblems().isEmpty)
+            for name in TestFile(folder).names { TestFile(folder)[name].remove() }
+            expectFailure(.noInput, "no automatic backup") { try directory.testBackup(folder) }
+            #expect(try await kms.backupProblems() == [.backupOnDataDisk])
+            try TestFile(folder)["master.key"].write([])
+            #expect(throws: StartError.self) { try directory.copyBackup(to: "elsewhere-2") }
+            try directory.copyBackup()
+            #expect(BackupStatus.current(in: directory).failedCopies == [folder])
+        }
+    }
+
+    @Test("a damaged position hides no new key, and makes no old one new", arguments: [0, 1 << 40])
+    func position(value: Int) async throws {
+        try await TestKMS.run { kms in
+            let app = try await kms.app("web")
+            try await kms.signingKey("old", app)
+            try kms.directory.testBackup(kms.directory.copyBackup())
+            try await kms.signingKey("new", app)
+            try kms.directory.damage("UPDATE sobject SET position = \(value), pkcs11_id = x'03'")
+            #expect(try await kms.backupProblems() == [.backupPending])
+            let copy = try kms.directory.copyBackup()
+            #expect(try await kms.backupProblems().isEmpty)
+            let restored = DataDirectory(kms.directory.path + "-new")
+            try restored.restore(from: copy, key: kms.directory.keyFile)
+            let sql = "SELECT count(*) FROM sobject WHERE length(pkcs11_id) = 20"
+            #expect(try await DatabaseQueue(path: restored.databaseFile).read { try Int.fetchOne($0, sql: sql) } == 2)
+        }
+    }
+
+    @Test("what a clone has copied into the folder is named, and its revocations fail the copy")
+    func clone() async throws {
+        try await TestKMS.run { kms in
+            let app = try await kms.app("web")
+            let kid = try await kms.signingKey("k", app)
+            let folder = Path.parent(of: try kms.directory.copyBackup())
+            let clone = DataDirectory(kms.directory.path + "-clone")
+            try clone.restore(from: folder, key: kms.directory.keyFile)
+            try await TestKMS.run(on: clone) { other in
+                try await other.signingKey("only there", app)
+                try await other.ask(.delete, "/crypto/v1/keys/\(kid)", as: other.administrator()).expect(204)
+            }
+            let foreign = try BackupCopy(of: clone, to: folder, masterKey: clone.currentKey, .test())
+                .run { try clone.backUp(clockOffset: 60) }.choice.file
+            try await kms.signingKey("newer", app)
+            expectFailure(.data, "revocations that this KMS lacks") { try kms.directory.copyBackup(clockOffset: 120) }
+            TestFile(folder)[try kms.directory.revocationFile.name].remove()
+            try kms.directory.copyBackup(clockOffset: 120)
+            #expect(BackupStatus.current(in: kms.directory).copy?.unrelatedFiles == [foreign])
+        }
+    }
+
     @Test("a copy of another history proves nothing")
     func otherHistory() async throws {
         let directory = try TestDirectory.make()

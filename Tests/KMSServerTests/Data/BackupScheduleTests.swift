@@ -70,6 +70,18 @@ struct BackupScheduleTests {
         }
     }
 
+    @Test("keep the last one of the previous format")
+    func previousFormat() throws {
+        let directory = try TestDirectory.make()
+        defer { directory.remove() }
+        let old = try directory.backUp(clockOffset: -1).file
+        try DatabaseQueue(path: old).write {
+            try $0.execute(sql: "DELETE FROM grdb_migrations WHERE identifier LIKE '23:%'")
+        }
+        for _ in 0..<3 { try directory.backUp() }
+        #expect(try directory.automaticBackups.contains(old))
+    }
+
     @Test("of data that was put back stay, and status names them", arguments: [false, true])
     func rollback(isArchived: Bool) async throws {
         let directory = try TestDirectory.make()
@@ -95,7 +107,9 @@ struct BackupScheduleTests {
             try await kms.ask(.get, "/sys/v1/backup", as: kms.administrator()).expect(200, TestFile(only).name)
             #expect(try await kms.backupProblems().contains(.backupKept))
             let choice = try BackupChoice(nil, of: directory)
-            #expect(choice.file != only && choice.skipped == ["\(only), which is of another history; keys that only it has: 1"])
+            #expect(
+                choice.file != only
+                    && choice.skipped == ["\(only), which is of another history; keys that only it has: 1"])
             TestFile(only).remove()
             try directory.backUpIfDue()
             #expect(try await !kms.backupProblems().contains(.backupKept))

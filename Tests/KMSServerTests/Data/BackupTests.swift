@@ -280,14 +280,18 @@ struct BackupTests {
         }
     }
 
-    @Test("symbolic links lead neither a backup into the data directory nor a restore elsewhere")
+    @Test("symbolic links lead no backup into the data directory, and a restore only to an empty directory")
     func links() async throws {
         try await Self.run { stage in
             let data = stage.kms.directory.files
             #expect(symlink(data.path, stage.target.path) == 0 && mkfifo(stage.folder["pipe"].path, 0o600) == 0)
             expectFailure(.cannotCreate, "in the data directory") { try stage.backUp(to: stage.target.files["new"]) }
             expectFailure(.cannotCreate, "not a regular file") { try stage.backUp(to: stage.folder["pipe"]) }
-            expectFailure(.cannotCreate, "a symbolic link") { try stage.restoration().run { _ in } }
+            expectFailure(.cannotCreate, "Add --replace") { try stage.restoration().run { _ in } }
+            let disk = try stage.kms.directory.folder("disk")
+            #expect(unlink(stage.target.path) == 0 && symlink(disk.path, stage.target.path) == 0)
+            _ = try stage.restoration().run { _ in }
+            #expect(try disk.names.contains("kmsd.sqlite") && stage.target.backUp().verdict?.grade == .intact)
         }
     }
 }

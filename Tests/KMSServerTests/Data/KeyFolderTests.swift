@@ -18,8 +18,8 @@ struct KeyFolderTests {
         #expect(try directory.filesWithKey(key) == [directory.keyFile.path] && folder["data-key"].mode == 0o700)
         #expect(!Path.isTaken(directory.masterKeyFile))
         try FileManager.default.moveItem(atPath: directory.path, toPath: folder["data-before"].path)
-        #expect(try Initialization(directory: directory).run().masterKeyFile == folder["data-key/master-2.key"].path)
-        for (name, file) in [("data-before", "master.key"), ("data", "master-2.key")] {
+        #expect(try Initialization(directory: directory).run().masterKeyFile == directory.keyFile.path)
+        for (name, file) in [("data-before", "master-2.key"), ("data", "master.key")] {
             let found = try DataStore.masterKey(of: DataDirectory(folder[name].path), from: .init())
             #expect(found.place == .file(folder["data-key"][file].path, isWrapped: false))
         }
@@ -66,12 +66,35 @@ struct KeyFolderTests {
         #expect(try directory.filesWithKey(key) == [keys.defaultFile] && !Path.isTaken(directory.masterKeyFile))
     }
 
+    @Test("after a restore over another KMS, master.key is the restored one's key")
+    func restoreOverAnother() throws {
+        let (lost, fresh) = (try TestDirectory.make(), DataDirectory(try TestFile.temporaryFolder()["data"].path))
+        defer { for folder in [lost, DataDirectory(Path.parent(of: fresh.path))] { folder.remove() } }
+        _ = try Initialization(directory: fresh).run()
+        expectFailure(.cannotCreate, "no master key of this KMS") {
+            try lost.folder("safe")["master.key"].write(#require(fresh.keyFile.content))
+            return try MasterKeyCopy(in: lost.folder("safe").path, of: lost).requireOwn(before: lost.currentKey)
+        }
+        let shared = try lost.folder("elsewhere").path
+        try lost.copyBackup()
+        expectFailure(.cannotCreate, "another KMS") {
+            try BackupCopy(of: fresh, to: shared, masterKey: fresh.currentKey, .test()).run { try fresh.backUp() }
+        }
+        try fresh.backUp(to: shared + "/kmsd-Mon")
+        expectFailure(.usage, "more than one KMS") { try BackupChoice(shared, of: fresh) }
+        try fresh.restore(from: lost.backUp().file, key: lost.keyFile)
+        #expect(fresh.keyFile.content == lost.keyFile.content)
+    }
+
     @Test("a saved copy is in none of kmsd's folders")
     func savedCopy() throws {
         let directory = try TestDirectory.make()
         defer { directory.remove() }
         let backup = try Backup(of: directory).run().file
-        for folder in [directory.path, KeyFolder(of: directory).path, directory.backups.path] {
+        for folder in [
+            directory.path, KeyFolder(of: directory).path, directory.backups.path,
+            Path.parent(of: try directory.copyBackup()),
+        ] {
             expectFailure(.usage, "keep your copy") { try MasterKeyCopy(in: folder, of: directory) }
             expectFailure(.usage, "keep your copy") {
                 try BackupTest(of: backup, live: directory, masterKey: .init(file: folder + "/copy"), .init())

@@ -77,7 +77,7 @@ extension DataDirectory {
     func restore(from source: String? = nil, key: TestFile? = nil, acceptsDamage: Bool = false) throws
         -> Restoration.Result
     {
-        let choice = try BackupChoice(source, of: self, acceptsDamage: acceptsDamage)
+        let choice = try BackupChoice(source, of: self)
         var restoration = Restoration(of: choice.file, to: self, masterKey: .init(file: key?.path))
         restoration.replaces = true
         restoration.acceptsDamage = acceptsDamage

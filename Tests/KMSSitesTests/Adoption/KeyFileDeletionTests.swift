@@ -53,7 +53,7 @@ struct KeyFileDeletionTests {
         Case("does that soon. Or add --allow-no-backup") { $0.group.backup = backup(afterKeys: -1) },
         Case("does that soon. Or add --allow-no-backup") { $0.group.backup = backup(afterKeys: 0) },
         Case("as backup.md says. Or add --allow-no-backup") { $0.group.backup?.isOnDataDisk = true },
-        Case("names the cause. Or add --allow-no-backup") { $0.group.backup?.hasCopyFailed = true },
+        Case("names the cause. Or add --allow-no-backup") { $0.group.backup?.failedCopies = ["/backup"] },
         Case("COPY` there. Or add --allow-no-backup") { $0.group.backup?.hasMasterKeyOnDataDisk = true },
     ]
 

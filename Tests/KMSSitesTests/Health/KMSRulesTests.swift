@@ -31,7 +31,7 @@ struct KMSRulesTests {
             Fact(.masterKeyOnDataDisk, .backup, .warning) { $0.state.hasMasterKeyOnDataDisk = true },
             Fact(.backupFailed, .backup, .failure) { $0.state = state(hasFailed: true) },
             Fact(.backupFailed, .backup, .failure) { $0.state.isUnresponsive = true },
-            Fact(.backupFailed, .backup, .failure) { $0.state.hasCopyFailed = true },
+            Fact(.backupFailed, .backup, .failure) { $0.state.failedCopies = ["/backup"] },
             Fact(.backupDamaged, .backup, .failure) { $0.state.isDamaged = true },
             Fact(.backupKept, .backup, .warning) { $0.state.unrelatedFiles = ["/backup/kmsd-Mon"] },
             Fact(.backupKept, .backup, .warning) { $0.state.oldKeyFiles = ["/backup/kmsd-Mon"] },

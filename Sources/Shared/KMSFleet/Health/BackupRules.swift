@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import KMSModel
+import KMSSupport
 
 /// Judges whether the keys of a KMS would survive the loss of its machine.
 package struct BackupRules {
@@ -62,12 +63,12 @@ package struct BackupRules {
 
     private var copy: [Finding] {
         let remedy = "Run \(state.instruction), and schedule that as backup.md says."
-        if state.hasCopyFailed == true {
-            return [
+        if let folders = state.failedCopies {
+            return folders.map { folder in
                 Finding(
-                    .backupFailed, "the last copy of the backups has failed",
-                    remedy: "Run \(state.instruction), which names the cause.")
-            ]
+                    .backupFailed, of: folder, "the last copy of the backups has failed",
+                    remedy: "Run `kmsd backup --copy-to \(folder.shellWord)` on kmsd's machine, which names the cause.")
+            }
         }
         if state.isOnDataDisk == true {
             return [Finding(.backupOnDataDisk, "no tested backup would survive kmsd's disk", remedy: remedy)]
@@ -103,7 +104,8 @@ package struct BackupRules {
         let fetch = "Fetch the keys that you need, as backup.md says, and then delete it."
         return (state.unrelatedFiles ?? []).map {
             Finding(
-                .backupKept, of: $0, "kmsd keeps this backup, because it may have keys that the KMS lacks",
+                .backupKept, of: $0,
+                "kmsd keeps this backup, because it is unreadable, or the live data does not continue it",
                 remedy: fetch)
         }
             + (state.oldKeyFiles ?? []).map {

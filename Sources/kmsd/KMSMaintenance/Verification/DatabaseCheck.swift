@@ -14,7 +14,7 @@ enum DatabaseCheck {
             findings.add("database: \(error.reason)")
         }
         guard findings.count > before else { return true }
-        findings.add("database: nothing else was verified; restore it from a backup")
+        findings.add("database: nothing else was verified; \(StartError.damageRemedy)")
         return false
     }
 

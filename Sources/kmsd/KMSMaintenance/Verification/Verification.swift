@@ -86,7 +86,7 @@ package struct Verification {
             return result
         } catch let error as DatabaseError {
             throw StartError(
-                "cannot read the database \(directory.databaseFile): \(error.reason); restore it from a backup",
+                "cannot read the database \(directory.databaseFile): \(error.reason); \(StartError.damageRemedy)",
                 error.cause)
         }
     }

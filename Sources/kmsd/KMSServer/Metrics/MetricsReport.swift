@@ -135,7 +135,7 @@ struct MetricsReport {
         out.add(
             "kmsd_backup_last_copy_timestamp_seconds", .gauge,
             "Last tested backup on another disk or machine, in Unix time; 0 if none.", status.copy?.time ?? 0)
-        let hasFailed = status.hasFailed || status.isDamaged || status.hasCopyFailed || core.backups.hasFailed
+        let hasFailed = status.hasFailed || status.isDamaged || !status.failedCopies.isEmpty || core.backups.hasFailed
         out.add(
             "kmsd_backup_failed", .gauge, "1 if the last backup or its copy has failed, or is damaged.",
             hasFailed ? 1 : 0)

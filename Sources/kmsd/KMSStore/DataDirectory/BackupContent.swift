@@ -15,8 +15,12 @@ package struct BackupContent: Codable, Equatable, Sendable {
     package let records: Int64
     private let chain: Data
     private let accounts: [String]
+    /// The number of its migrations.
+    package let format: Int64
     /// The highest `position` of an object; nil for a format without positions.
     package let newestObject: Int64?
+    /// The highest row number of an object. It notices a new one whose `position` is damaged.
+    package let lastRow: Int64
     package let lastRevocation: Int64
     package let masterKeyID: String?
 
@@ -25,8 +29,13 @@ package struct BackupContent: Codable, Equatable, Sendable {
         records = try Self.records(in: db)
         chain = try Data.fetchOne(db, sql: "SELECT CAST(chain AS BLOB) FROM audit_head") ?? Data()
         accounts = try AccountStore.ids(in: db)
+        format = try Self.number("SELECT count(*) FROM grdb_migrations", in: db)
+        // A damaged page must not hide the rest.
+        lastRow = (try? Self.number("SELECT max(rowid) FROM sobject", in: db)) ?? 0
         let hasPositions = try db.columns(in: "sobject").contains { $0.name == "position" }
-        newestObject = hasPositions ? try Self.number("SELECT max(position) FROM sobject", in: db) : nil
+        newestObject =
+            hasPositions
+            ? try Self.number("SELECT max(position) FROM sobject WHERE position <= \(records)", in: db) : nil
         lastRevocation = try db.tableExists("revocation") ? try Revocations.lastSequence(in: db) : 0
         masterKeyID = try DataStore.masterKeyID(in: db)
     }
@@ -34,9 +43,16 @@ package struct BackupContent: Codable, Equatable, Sendable {
     /// The database has the objects up to this `position`.
     package var position: Int64 { newestObject == nil ? -1 : records }
 
+    /// Whether a later state has an object that this one lacks.
+    package func lacksObject(of later: BackupContent) -> Bool {
+        later.newestObject ?? 0 > position || later.lastRow > lastRow
+    }
+
+    package func isOfSameKMS(as other: BackupContent) -> Bool { !Set(accounts).isDisjoint(with: other.accounts) }
+
     /// Whether this is data of the same KMS under another master key.
     package func hasEarlierKey(than live: BackupContent) -> Bool {
-        masterKeyID != live.masterKeyID && Set(accounts).isSubset(of: live.accounts)
+        masterKeyID != live.masterKeyID && isOfSameKMS(as: live)
     }
 
     /// Whether another database has come from this state.

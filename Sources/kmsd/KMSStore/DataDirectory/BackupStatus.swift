@@ -14,12 +14,25 @@ package struct BackupStatus: Codable, Equatable, Sendable {
         /// When the backup began, and when the copy was last tested, in Unix time.
         package let time: Int64
         package let testedAt: Int64
+        /// Its absolute path, or "-" for a pipe.
+        package let file: String
+        /// As those of kmsd's own folder, but beside the copy.
+        package var unrelatedFiles: [String] = []
+        package var oldKeyFiles: [String] = []
 
-        package init(_ content: BackupContent, time: Int64, testedAt: Int64) {
+        package init(_ content: BackupContent, time: Int64, testedAt: Int64, file: String) {
             self.content = content
             self.time = time
             self.testedAt = testedAt
+            self.file = file
         }
+    }
+
+    /// A folder of `kmsd backup --copy-to`.
+    private struct Target: Codable, Equatable, Sendable {
+        var lastAttempt: Int64
+        var hasWorked: Bool = false
+        var hasFailed: Bool = false
     }
 
     /// When the newest accepted backup began, in Unix time; 0 if there is none.
@@ -28,7 +41,7 @@ package struct BackupStatus: Codable, Equatable, Sendable {
     /// Whether the check of the latest backup has found damage.
     package var isDamaged: Bool = false
     package var copy: Copy?
-    package var hasCopyFailed: Bool = false
+    private var targets: [String: Target] = [:]
     /// The first few backups that the live data does not continue.
     package var unrelatedFiles: [String] = []
     /// The first few backups and replaced data directories that an earlier master key opens.
@@ -36,6 +49,22 @@ package struct BackupStatus: Codable, Equatable, Sendable {
 
     package static var maxFiles: Int { 5 }
     private static var blockSize: Int { 4_096 }
+
+    /// The folders into which the last copy has failed.
+    package var failedCopies: [String] { targets.filter(\.value.hasFailed).keys.sorted() }
+
+    package mutating func recordFailure(ofCopyTo folder: String, at now: Int64) {
+        let hasWorked = targets[folder]?.hasWorked ?? false
+        targets = targets.filter { $0.value.hasWorked }
+        targets[folder] = Target(lastAttempt: now, hasWorked: hasWorked, hasFailed: true)
+    }
+
+    /// A success ends another folder's failure only if that folder has never worked, or was given up 36 hours ago.
+    package mutating func record(_ new: Copy) {
+        copy = new
+        targets = targets.filter { $0.value.hasWorked && $0.value.lastAttempt > new.testedAt - 36 * 3_600 }
+        if new.file != "-" { targets[Path.parent(of: new.file)] = Target(lastAttempt: new.testedAt, hasWorked: true) }
+    }
 
     /// The copy, unless the data was put back or its master key was replaced since.
     package func copy(continuedBy db: Database) throws -> Copy? {

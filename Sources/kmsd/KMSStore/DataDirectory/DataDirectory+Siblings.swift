@@ -32,10 +32,12 @@ extension DataDirectory {
 
     /// The data directories that restores have moved aside.
     package var replaced: [DataDirectory] {
-        let parent = Path.parent(of: absolutePath)
-        return ((try? GivenFile.names(inFolder: parent)) ?? []).sorted()
-            .map { DataDirectory(parent == "/" ? "/" + $0 : parent + "/" + $0) }
-            .filter { $0.successor?.path == absolutePath }
+        Set([absolutePath, DataDirectory(Path.target(of: absolutePath)).absolutePath]).sorted().flatMap { place in
+            let parent = Path.parent(of: place)
+            return ((try? GivenFile.names(inFolder: parent)) ?? []).sorted()
+                .map { DataDirectory(parent == "/" ? "/" + $0 : parent + "/" + $0) }
+                .filter { $0.successor?.path == place }
+        }
     }
 
     /// The directory that has replaced this one.
@@ -51,7 +53,10 @@ extension DataDirectory {
             ("folder of kmsd's own key", FileIdentity(of: KeyFolder(of: self).path)),
             ("folder of the backups", try? backups.withTimeout { FileIdentity(of: backups.path) }),
         ]
-        guard let (name, _) = own.first(where: { $1 == given }) else { return }
+        let hasBackups = (try? BackupFolder.files(in: folder))?.isEmpty == false
+        guard let name = own.first(where: { $1 == given })?.0 ?? (hasBackups ? "folder of the backups" : nil) else {
+            return
+        }
         throw StartError(
             "\(copy) is in the \(name); keep your copy of the master key elsewhere, and specify that", .usage)
     }

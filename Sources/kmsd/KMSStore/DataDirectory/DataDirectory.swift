@@ -89,7 +89,8 @@ package struct DataDirectory: Sendable {
             : name
         // A directory of something else needs no other mode.
         let markers = DirectoryClaim.Command.allCases.map { $0.marker(in: self) }
-        let isForeign = (markers + [masterKeyFile, databaseFile]).allSatisfy { (file: String) in
+        let isForeign = (markers + [masterKeyFile, databaseFile, BackupKey.path(in: self)]).allSatisfy {
+            (file: String) in
             access(file, F_OK) != 0 && errno == ENOENT
         }
         guard !isForeign || access(path, F_OK) != 0 else {
@@ -101,7 +102,8 @@ package struct DataDirectory: Sendable {
         try FileCheck.check(path, .directory, remedy: "chmod 700 \(path)", missing: make)
         if let command = DirectoryClaim.Command.unfinished(in: self) { throw command.failure(in: self) }
         let size = try FileCheck.check(
-            databaseFile, .file, remedy: "chmod 600 \(databaseFile)", missing: "restore it from a backup")
+            databaseFile, .file, remedy: "chmod 600 \(databaseFile)",
+            missing: "restore it from a backup, with kmsd restore --replace")
         guard size > 0 else {
             throw StartError("the database \(databaseFile) is empty; restore it from a backup", .data)
         }

@@ -62,7 +62,24 @@ package struct KeyFolder {
         let file = try storedFiles.first { (try? MasterKeyFile.content($0))?.equals(text) == true } ?? freeName()
         if !Path.isTaken(file) { try directory.writeAtomically(text, to: file, overwrites: false) }
         try setAsideOtherForms(of: file)
-        return file
+        return try makeDefault(file)
+    }
+
+    /// Gives the live key the name that the manual copies. Its ID finds each key under any name, also after a crash here.
+    ///
+    /// - Returns: its path afterwards.
+    func makeDefault(_ file: String) throws(StartError) -> String {
+        guard file != defaultFile, storedFiles.contains(file) else { return file }
+        if Path.isTaken(defaultFile) { try move(defaultFile, to: freeName()) }
+        try move(file, to: defaultFile)
+        try FileCheck.sync(path)
+        return defaultFile
+    }
+
+    private func move(_ file: String, to name: String) throws(StartError) {
+        guard rename(file, name) == 0 else { throw StartError(cannot: "rename \(file)", errno) }
+        unlink(FormatMark.path(forKey: name))
+        rename(FormatMark.path(forKey: file), FormatMark.path(forKey: name))
     }
 
     package func freeName() throws(StartError) -> String {

@@ -59,7 +59,8 @@ package enum SecretFile {
         guard given.mode & (given.group == 0 ? 0o037 : 0o077) == 0 else {
             throw StartError(
                 "the \(what) file \(file) is accessible to other users (mode \(String(given.mode, radix: 8))); "
-                    + "if the file holds the \(what), run: chmod 600 \(file)", .permission)
+                    + "if the file holds the \(what), run: chmod 600 \(file) (on FAT, mount it with umask=077)",
+                .permission)
         }
         return given
     }

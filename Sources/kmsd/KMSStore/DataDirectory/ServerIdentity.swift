@@ -20,7 +20,9 @@ package struct ServerIdentity: Sendable {
     }
 
     package init(opening row: TLSIdentityStore.Row, _ name: TLSIdentityStore.Name, by engine: CryptoEngine) throws {
-        let key = try engine.open(row.sealedKey, as: .tlsKey(name: name.rawValue))
+        guard let key = try? engine.open(row.sealedKey, as: .tlsKey(name: name.rawValue)) else {
+            throw StartError("kmsd's TLS key \(name.rawValue) is damaged; \(StartError.damageRemedy)", .data)
+        }
         try self.init(
             certificate: Certificate(der: row.certificate, in: engine.context),
             key: PrivateKey(der: key, in: engine.context))

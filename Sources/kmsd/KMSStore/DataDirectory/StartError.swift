@@ -20,6 +20,11 @@ package struct StartError: Error, Sendable, CustomStringConvertible {
         case configuration = 78
     }
 
+    /// What to do about damaged data. A restore alone would lose the keys that are newer than the last backup.
+    package static var damageRemedy: String {
+        "run kmsd backup, which saves what is intact, and then kmsd restore --replace"
+    }
+
     package var description: String
     package var cause: Cause
 

@@ -64,8 +64,8 @@ package struct DataStore: Sendable {
     {
         guard let head = try AuditStore.head(in: db), keys.chain.isAuthentic(head) else {
             throw StartError(
-                "the audit log in \(directory.databaseFile) was modified outside kmsd; run kmsd verify, and "
-                    + "restore a backup", .data)
+                "the audit log in \(directory.databaseFile) is damaged, or was modified outside kmsd; "
+                    + StartError.damageRemedy, .data)
         }
         if checksRows { try keys.rows.refuseEdits(in: db) }
     }
@@ -112,6 +112,10 @@ package struct DataStore: Sendable {
                 case .file(data.masterKeyFile, let isWrapped) = found.place
             else { continue }
             found.place = .file(moved, isWrapped: isWrapped)
+        }
+        if source.file == nil, found.fallback == nil, case .file(let file, let isWrapped) = found.place {
+            // The key folder may be read-only.
+            found.place = .file((try? folder.makeDefault(file)) ?? file, isWrapped: isWrapped)
         }
         FormatMark(of: found, directory)?.set()
         return found

@@ -25,7 +25,7 @@ package enum KMSDatabase {
     package static func open(
         _ path: String, migrates: Bool = true, rows: RowMACs? = nil, tell: (String) -> Void = { _ in }
     ) throws -> DatabasePool {
-        try describingFailure(path, "restore it from a backup") {
+        try describingFailure(path, StartError.damageRemedy) {
             let pool = try DatabasePool(path: path, configuration: configuration(rows))
             // GRDB lowers this to NORMAL when it switches WAL on, so it is set on the one writing connection afterwards.
             try pool.writeWithoutTransaction { db in try db.execute(sql: "PRAGMA synchronous = FULL") }
@@ -72,7 +72,7 @@ package enum KMSDatabase {
 
     /// Further connections that read, beside those of `open`. Whoever uses these waits for nobody else.
     package static func readers(_ path: String, most: Int, rows: RowMACs? = nil) throws -> DatabasePool {
-        try describingFailure(path, "restore it from a backup") {
+        try describingFailure(path, StartError.damageRemedy) {
             var configuration = configuration(rows)
             configuration.readonly = true
             configuration.maximumReaderCount = most

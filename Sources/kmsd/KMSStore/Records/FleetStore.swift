@@ -74,19 +74,29 @@ package enum FleetStore {
         return groups
     }
 
-    /// The keys that a backup with this `BackupContent.position` lacks, the oldest first.
+    /// The keys that a backup lacks, the oldest first.
     ///
-    /// - Parameter groups: nil for all.
+    /// - Parameters:
+    ///   - backup: nil if there is none.
+    ///   - groups: nil for all.
     package static func keys(
-        after position: Int64, limit: Int, account: String, groups: [String]?, in db: Database
-    ) throws -> [(id: String, name: String, createdAt: Int64)] {
-        let sql = """
-            SELECT kid, name, json_extract(attributes, '$.created_at') FROM sobject INDEXED BY sobject_by_position
-            WHERE position > ?2 AND acct_id = ?1 AND obj_type NOT IN ('CERTIFICATE', 'OPAQUE') AND \(DeletionSchedule.hasSecret)
-                AND (?3 IS NULL OR group_id IN (SELECT value FROM json_each(?3)))
-            ORDER BY position LIMIT ?4
+        missingIn backup: BackupContent?, limit: Int, account: String, groups: [String]?, in db: Database
+    )
+        throws -> [(id: String, name: String, createdAt: Int64)]
+    {
+        // An erased object's row number is used again, so only the position finds its successor.
+        let isNewer = """
+            rowid IN (SELECT rowid FROM sobject WHERE position > ?4 AND position <= (SELECT count FROM audit_head)
+                UNION ALL SELECT rowid FROM sobject WHERE rowid > ?5)
             """
-        let arguments: StatementArguments = [account, position, try groups.map { try StoredJSON.text($0) }, limit]
+        let sql = """
+            SELECT kid, name, json_extract(attributes, '$.created_at') FROM sobject NOT INDEXED
+            WHERE acct_id = ?1 AND obj_type NOT IN ('CERTIFICATE', 'OPAQUE') AND \(DeletionSchedule.hasSecret)
+                AND (?2 IS NULL OR group_id IN (SELECT value FROM json_each(?2))) AND \(backup == nil ? "1" : isNewer)
+            ORDER BY rowid LIMIT ?3
+            """
+        var arguments: StatementArguments = [account, try groups.map { try StoredJSON.text($0) }, limit]
+        if let backup { arguments += [backup.position, backup.lastRow] }
         return try Row.fetchAll(db, sql: sql, arguments: arguments).map { row in
             (row[0], row[1], (row[2] as String?).flatMap { Timestamp($0) }?.seconds ?? 0)
         }

@@ -138,6 +138,19 @@ package enum KeyStore {
         try pkcs11ID(stored: object.customMetadata?[PKCS11Metadata.id], publicKey: object.pubKey)
     }
 
+    /// Fills the column `pkcs11_id`, which has no MAC, wherever it differs from the attributes.
+    package static func derivePKCS11IDs(in db: Database) throws {
+        let sql = """
+            SELECT kid, json_extract(attributes, '$.pub_key'), json_extract(attributes, '$.custom_metadata."pkcs11-id"'), pkcs11_id
+            FROM sobject
+            """
+        for row in try Row.fetchAll(db, sql: sql) {
+            let id = try pkcs11ID(stored: row[2], publicKey: (row[1] as String?).flatMap { Data(base64Encoded: $0) })
+            guard id != row[3] as Data? else { continue }
+            try db.execute(sql: "UPDATE sobject SET pkcs11_id = ? WHERE kid = ?", arguments: [id, row[0] as String])
+        }
+    }
+
     /// The CKA_ID as bytes, because other programs spell a stored ID in their own way, such as `%0b` for `%0B`.
     static func pkcs11ID(stored: String?, publicKey: Data?) throws -> Data? {
         if let stored { return PercentCoding.decode(stored).map { Data($0) } }

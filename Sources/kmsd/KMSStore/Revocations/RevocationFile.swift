@@ -52,7 +52,7 @@ package final class RevocationFile: Sendable {
         let present = Set(try lines())
         let others = present.subtracting(stored).compactMap(keys.revocations.entry)
         let later = try database.read { db in try keys.revocations.newer(others, than: db) }
-        unapplied.withLock { $0 = later }
+        unapplied.withLock { $0 = later.filter { $0.sequence > Revocations.upgradeSequence } }
         let wanted =
             try stored.filter(keys.revocations.isAuthentic)
             + later.map { try keys.revocations.line(Revocations.resealed($0, by: keys.engine, from: []) ?? $0) }

@@ -30,7 +30,7 @@ package struct Revocations: Sendable {
     }
 
     /// The sequence number of all entries that the upgrade to this format has made.
-    private static var upgradeSequence: Int64 { 1 }
+    static var upgradeSequence: Int64 { 1 }
 
     private let hash: KeyedHash
 

@@ -141,8 +141,7 @@ package final class RowMACs: Sendable {
     package func refuseEdits(in db: Database) throws {
         try verify(in: db) { finding, _ in
             throw StartError(
-                "the database is damaged, or was modified outside kmsd (\(finding)); run kmsd backup, which saves "
-                    + "what is intact, and then kmsd restore --replace", .data)
+                "the database is damaged, or was modified outside kmsd (\(finding)); \(StartError.damageRemedy)", .data)
         }
     }
 }

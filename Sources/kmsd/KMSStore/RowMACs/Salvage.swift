@@ -14,7 +14,7 @@ package struct Salvage {
     package struct Row: Hashable, Sendable {
         let table: String
         /// The columns of its primary key, with spaces between them.
-        let id: String
+        package let id: String
 
         package init(_ table: String, _ id: String) {
             self.table = table

@@ -19,9 +19,9 @@ struct BackupReport {
         backup.state.failed = status.hasFailed || core.backups.hasFailed ? true : nil
         backup.state.isUnresponsive = core.backups.isStalled ? true : nil
         backup.state.isDamaged = status.isDamaged ? true : nil
-        backup.state.hasCopyFailed = status.hasCopyFailed ? true : nil
-        backup.state.unrelatedFiles = status.unrelatedFiles.nilIfEmpty
-        backup.state.oldKeyFiles = status.oldKeyFiles.nilIfEmpty
+        backup.state.failedCopies = status.failedCopies.nilIfEmpty
+        backup.state.unrelatedFiles = (status.unrelatedFiles + (status.copy?.unrelatedFiles ?? [])).nilIfEmpty
+        backup.state.oldKeyFiles = (status.oldKeyFiles + (status.copy?.oldKeyFiles ?? [])).nilIfEmpty
         return backup
     }
 
@@ -39,7 +39,7 @@ struct BackupReport {
         case .elsewhere: break
         }
         let newer = try FleetStore.keys(
-            after: copy?.content.position ?? -1, limit: copy == nil ? 1 : LastBackup.maxNewerKeys,
+            missingIn: copy?.content, limit: copy == nil ? 1 : LastBackup.maxNewerKeys,
             account: principal.acctID, groups: principal.groups, in: db)
         if let copy {
             state.newerKeys = newer.map(\.id)
