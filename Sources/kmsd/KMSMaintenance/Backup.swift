@@ -54,20 +54,20 @@ package struct Backup: Sendable {
     package func run(onPrune: (String) -> Void = { _ in }, tell: @escaping (String) -> Void = { _ in }) throws -> Result
     {
         try directory.checkModes()
-        // A repeated command is no failed backup.
-        let isRepeat = target != nil && !overwrites && access(file, F_OK) == 0
         do {
             guard target != nil else { return try createInFolder(onPrune, tell) }
             return try create(file, start: startTime(), onPrune, tell).result
         } catch {
-            if !isRepeat { try? BackupStatus.update(in: directory) { $0.hasFailed = true } }
+            // A mistyped or repeated name is no failed backup.
+            let isRefusal = target != nil && [.cannotCreate, .usage].contains((error as? StartError)?.cause)
+            if !isRefusal { try? BackupStatus.update(in: directory) { $0.hasFailed = true } }
             throw error
         }
     }
 
     private func createInFolder(_ onPrune: (String) -> Void, _ tell: @escaping (String) -> Void) throws -> Result {
         let folder = directory.backups
-        try folder.make()
+        try folder.prepare()
         return try BackupRetention.locking(folder.path) {
             let start = try startTime()
             var name = start
@@ -75,7 +75,9 @@ package struct Backup: Sendable {
             var (result, written) = try create(folder.file(at: name), start: start, onPrune, tell)
             guard let masterKey, written.verdict != nil, written.content.newestObject != nil else { return result }
             result.oldKeyFiles =
-                try BackupUpkeep(folder: folder.path, directory: directory, masterKey: masterKey).run(after: written)
+                try BackupUpkeep(
+                    folder: folder.path, directory: directory, masterKey: masterKey, environment: environment
+                ).run(after: written)
                 .oldKeyFiles
                 + BackupSchedule.replacedData(of: directory, before: written.content)
             return result
@@ -214,7 +216,7 @@ package struct Backup: Sendable {
         // The margin is for what the server writes during the backup.
         let bytes = size.pages * size.page * 9 / 8
         guard space.shortfall(for: bytes) > 0 else { return }
-        let retention = try BackupRetention(in: space.folder, of: directory)
+        let retention = try BackupRetention(in: space.folder, of: directory, environment)
         var keeper = try source.read { db in try BackupKey(in: directory, of: db) }.flatMap(retention.lastIntact)
         // The backups of an earlier release have no verdict. With a damaged database, each of them may be needed.
         if keeper == nil, try source.read({ db in try check(db) { _ in } })?.grade == .intact {

@@ -31,12 +31,14 @@ package struct BackupChoice: Sendable {
     }
 
     private init(in folder: String) throws {
-        let (backups, unreadable) = try BackupFile.all(in: folder)
+        let (backups, unreadable) = try BackupFile.all(in: folder, orNamed: true)
         let ends = Self.ends(of: backups)
         // Only the clock can choose among histories that have parted.
         guard var chosen = ends.max(by: { $0.time < $1.time }) else {
             guard let last = unreadable.last else {
-                throw StartError("\(folder) has no automatic backup; run kmsd backup, or specify a file", .noInput)
+                throw StartError(
+                    "\(folder) has no automatic backup; run kmsd backup, with --copy-to for another folder, or specify a file",
+                    .noInput)
             }
             // The restore says what is wrong with it.
             file = last

@@ -30,16 +30,30 @@ package struct BackupCopy {
 
     /// - Parameters:
     ///   - onPrune: called with each backup that is deleted to free up space.
-    ///   - backUp: writes a backup into kmsd's own folder, if one is due.
-    package func run(onPrune: (String) -> Void = { _ in }, backUp: () throws -> Void) throws -> Result {
+    ///   - backUp: writes a backup into kmsd's own folder, or into the given file.
+    package func run(onPrune: (String) -> Void = { _ in }, backUp: (String?) throws -> Void) throws -> Result {
         do {
             try checkFolder()
-            var schedule = BackupSchedule(of: directory, masterKey: masterKey)
-            if try schedule.isDue(at: environment.now()) { try backUp() }
-            return try BackupRetention.locking(folder) { try test(after: copyLatest(onPrune)) }
+            let source = try freshSource(backUp)
+            return try BackupRetention.locking(folder) { try test(after: copyLatest(from: source, onPrune)) }
         } catch {
             Self.recordFailure(of: directory, to: folder, environment)
             throw error
+        }
+    }
+
+    /// Returns the folder that has a current backup. If kmsd's own folder fails, the keys must still leave the machine.
+    private func freshSource(_ backUp: (String?) throws -> Void) throws -> String {
+        let own = directory.backups
+        do {
+            _ = try own.withTimeout(seconds: 20) { try BackupFolder.files(in: own.path) }
+            var schedule = BackupSchedule(of: directory, masterKey: masterKey, environment)
+            if try schedule.isDue(at: environment.now()) { try backUp(nil) }
+            return own.path
+        } catch let error as StartError where error.cause != .data {
+            try backUp("\(folder)/kmsd-\(environment.now())")
+            try BackupStatus.update(in: directory) { $0.hasFailed = true }
+            return folder
         }
     }
 
@@ -63,23 +77,23 @@ package struct BackupCopy {
     }
 
     /// While a slow disk takes its time, the server can supersede the source.
-    private func copyLatest(_ onPrune: (String) -> Void) throws -> BackupUpkeep.Result {
+    private func copyLatest(from source: String, _ onPrune: (String) -> Void) throws -> BackupUpkeep.Result {
         do {
-            return try copy(onPrune)
+            return try copy(from: source, onPrune)
         } catch let error as StartError where error.cause == .noInput {
-            return try copy(onPrune)
+            return try copy(from: source, onPrune)
         }
     }
 
     /// Beside a damaged backup, the last accepted one is needed too.
-    private func copy(_ onPrune: (String) -> Void) throws -> BackupUpkeep.Result {
+    private func copy(from source: String, _ onPrune: (String) -> Void) throws -> BackupUpkeep.Result {
         let key = try BackupKey(masterKey)
         let id = try masterKey.id(in: ProcessContext.get())
-        let checked = try BackupRetention(in: directory.backups.path, of: directory).own
+        let checked = try BackupRetention(in: source, of: directory, environment).own
             .filter { $0.verdict != nil && $0.content.masterKeyID == id }
         guard let latest = checked.first else {
             throw StartError(
-                "\(directory.backups.path) has no checked backup; start kmsd once, and try again", .noInput)
+                "\(source) has no checked backup; start kmsd once, and try again", .noInput)
         }
         if let foreign = try BackupFile.all(in: folder).backups.first(where: {
             !$0.content.isOfSameKMS(as: latest.content)
@@ -99,13 +113,14 @@ package struct BackupCopy {
             try makeRoom(for: FileStamp(of: backup.path)?.size ?? 0, key, onPrune)
             try BackupMAC.copy(backup.path, to: target, under: key)
         }
-        return try BackupUpkeep(folder: folder, directory: directory, masterKey: masterKey).run(after: latest)
+        return try BackupUpkeep(folder: folder, directory: directory, masterKey: masterKey, environment: environment)
+            .run(after: latest)
     }
 
     private func makeRoom(for bytes: Int, _ key: BackupKey, _ onPrune: (String) -> Void) throws {
         let space = BackupSpace(in: folder, for: directory)
         guard space.shortfall(for: bytes) > 0 else { return }
-        let retention = try BackupRetention(in: folder, of: directory, sparesUnchecked: true)
+        let retention = try BackupRetention(in: folder, of: directory, isCopy: true, environment)
         guard let keeper = retention.lastIntact(under: key) else { return }
         try retention.prune(before: keeper, toFit: bytes, in: space, onDelete: onPrune)
     }
@@ -116,9 +131,12 @@ package struct BackupCopy {
         let live = try KMSDatabase.openWithoutTrace(directory.databaseFile)
         defer { try? live.close() }
         guard let backup = BackupFile(choice.file), try backup.isContinued(by: live) else {
+            let others = try BackupFile.all(in: folder, orNamed: true).backups.filter {
+                (try? $0.isContinued(by: live)) != true
+            }
             throw StartError(
-                "a restore from \(folder) would take \(choice.file), which the live data does not continue; move that "
-                    + "file elsewhere", .data)
+                "a restore from \(folder) would take \(choice.file), which the live data does not continue; move these "
+                    + "files elsewhere: \(others.map(\.path.shellWord).joined(separator: " "))", .data)
         }
         guard backup.verdict != nil, try backup.isAuthentic(under: BackupKey(masterKey)) else {
             throw StartError(

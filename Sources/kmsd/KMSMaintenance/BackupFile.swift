@@ -40,13 +40,15 @@ struct BackupFile: Sendable {
     }
 
     /// The backups of a folder, the longest history first, and the files that cannot be read.
-    static func all(in folder: String) throws(StartError) -> (backups: [BackupFile], unreadable: [String]) {
+    static func all(in folder: String, orNamed: Bool = false) throws(StartError) -> (
+        backups: [BackupFile], unreadable: [String]
+    ) {
         var backups: [BackupFile] = []
         var unreadable: [String] = []
-        for path in try BackupFolder.files(in: folder) {
+        for path in try BackupFolder.files(in: folder, orNamed: orNamed) {
             if let backup = BackupFile(path) {
                 backups.append(backup)
-            } else if Path.isTaken(path) {
+            } else if BackupFolder.isAutomatic(path), Path.isTaken(path) {
                 unreadable.append(path)
             }
         }

@@ -16,15 +16,28 @@ struct BackupRetention: Sendable {
 
     private static var keptDays: Int { 7 }
 
-    /// - Parameter sparesUnchecked: a backup without a verdict is the operator's, and stays.
-    init(in folder: String, of directory: DataDirectory, sparesUnchecked: Bool = false) throws {
+    /// Whether the backups under an earlier master key must stay as they are. In a folder that survives kmsd's disk, they may
+    /// be all that the operator's saved key opens, until a copy of the new key has passed the test.
+    let keepsOldKey: Bool
+
+    /// - Parameter isCopy: a backup without a verdict is then the operator's, and stays.
+    init(in folder: String, of directory: DataDirectory, isCopy: Bool = false, _ environment: BackupEnvironment) throws
+    {
         // The files come first, or a new one would be ahead of the live data.
         let found = try BackupFile.all(in: folder)
         unreadable = found.unreadable
         let live = try KMSDatabase.openWithoutTrace(directory.databaseFile)
         defer { try? live.close() }
-        for backup in found.backups where backup.verdict != nil || !sparesUnchecked {
-            if (try? backup.isContinued(by: live)) == true { own.append(backup) } else { others.append(backup) }
+        let (id, standing) = try live.read { db in
+            (try DataStore.masterKeyID(in: db), try TestedMasterKey(in: directory).standing(in: db))
+        }
+        keepsOldKey = standing != .elsewhere && environment.survives(folder, directory.databaseFile)
+        for backup in found.backups where backup.verdict != nil || !isCopy {
+            guard (try? backup.isContinued(by: live)) == true else {
+                others.append(backup)
+                continue
+            }
+            if !keepsOldKey || backup.content.masterKeyID == id { own.append(backup) }
         }
         guard let oldest = own.last else { return }
         erased = try live.read { db in try Revocations.erasedKeys(after: oldest.content.lastRevocation, in: db) }

@@ -14,15 +14,23 @@ package struct BackupSchedule: Sendable {
         let latest: BackupFile?
         /// Whether a restore would pass over it, because a backup of another history continues it.
         let isOvertaken: Bool
+        /// A test of the master key changes which backups can be re-encrypted.
+        let keyTest: Timestamp
     }
 
     private let directory: DataDirectory
     private let masterKey: MasterKey
+    private let environment: BackupEnvironment
     private var survey: Survey?
     /// The damage may have ended with a restore, so the first look asks for a new verdict.
     private var isFirstLook: Bool = true
+    /// Some backups can never be re-encrypted, so that is asked for once.
+    private var hasAskedToReseal: Bool = false
 
-    package init(of directory: DataDirectory, masterKey: MasterKey) {
+    package init(
+        of directory: DataDirectory, masterKey: MasterKey, _ environment: BackupEnvironment = BackupEnvironment()
+    ) {
+        self.environment = environment
         self.directory = directory
         self.masterKey = masterKey
     }
@@ -46,6 +54,10 @@ package struct BackupSchedule: Sendable {
         let live = try database.read(BackupContent.init)
         publish(survey.files, live)
         defer { isFirstLook = false }
+        if !hasAskedToReseal, survey.files.own.contains(where: { $0.content.hasEarlierKey(than: live) }) {
+            hasAskedToReseal = true
+            return true
+        }
         guard let latest = survey.latest, (now.seconds - 86_400...now.seconds).contains(latest.time),
             BackupStatus.current(in: directory).lastSuccess > 0 || latest.verdict?.isAccepted == false,
             latest.verdict?.grade == .intact || !isFirstLook
@@ -58,8 +70,9 @@ package struct BackupSchedule: Sendable {
     private mutating func look() throws -> Survey {
         let folder = directory.backups.path
         let stamps = try BackupFolder.files(in: folder).reduce(into: [:]) { $0[$1] = FileStamp(of: $1) }
-        if let survey, survey.stamps == stamps { return survey }
-        let files = try BackupRetention(in: folder, of: directory)
+        let keyTest = TestedMasterKey(in: directory).lastChange
+        if let survey, survey.stamps == stamps, survey.keyTest == keyTest { return survey }
+        let files = try BackupRetention(in: folder, of: directory, environment)
         let key = try BackupKey(masterKey)
         let latest = files.own.first { $0.verdict != nil }.flatMap {
             (try? $0.isAuthentic(under: key)) == true ? $0 : nil
@@ -67,7 +80,7 @@ package struct BackupSchedule: Sendable {
         let isOvertaken = files.others.contains { other in
             (try? latest?.isContinued(by: KMSDatabase.openForReading(other.path))) == true
         }
-        let new = Survey(stamps: stamps, files: files, latest: latest, isOvertaken: isOvertaken)
+        let new = Survey(stamps: stamps, files: files, latest: latest, isOvertaken: isOvertaken, keyTest: keyTest)
         survey = new
         return new
     }
@@ -82,9 +95,9 @@ package struct BackupSchedule: Sendable {
         }
     }
 
-    /// The data that restores have moved aside, and that an earlier master key opens.
+    /// The data that restores have moved aside or left unfinished, and that an earlier master key opens.
     static func replacedData(of directory: DataDirectory, before live: BackupContent) -> [String] {
-        directory.replaced.filter { data in
+        (directory.replaced + RestoreTarget.leftovers(of: directory)).filter { data in
             guard Path.isTaken(data.databaseFile), let database = try? KMSDatabase.openWithoutTrace(data.databaseFile)
             else { return false }
             defer { try? database.close() }

@@ -57,10 +57,12 @@ package struct BackupTest {
     {
         if !isPiped, !Path.isTaken(file) { try? Self.forgetCopy(at: given, of: live) }
         if !isPiped { try checkSpace(in: scratch) }
-        guard let folder = TemporaryPath.makeFolder(scratch + "/kmsd-test-") else {
+        removeLeftovers(in: scratch)
+        guard let folder = TemporaryPath.makeFolder(scratch + "/kmsd-test-"), let lock = FileLock(folder: folder) else {
             throw StartError(cannot: "create a directory in \(scratch)", errno)
         }
-        defer { try? FileManager.default.removeItem(atPath: folder) }
+        _ = lock.take(waiting: true)
+        defer { lock.holding { _ = try? FileManager.default.removeItem(atPath: folder) } }
         let source = isPiped ? try receive(into: folder) : file
         let backup = BackupFile(source)
         let id = try readLive { try $0.read(DataStore.masterKeyID) } ?? nil
@@ -82,6 +84,21 @@ package struct BackupTest {
         return Result(restored: restored, masterKey: .current, isContinued: true)
     }
 
+    /// A killed test has left a whole database. A running one holds its folder's lock before it writes there.
+    private func removeLeftovers(in scratch: String) {
+        for name in (try? GivenFile.names(inFolder: scratch)) ?? [] where name.wholeMatch(of: /kmsd-test-\w{6}/) != nil
+        {
+            let path = "\(scratch)/\(name)"
+            var status = stat()
+            guard let lock = FileLock(folder: path, followsLink: false), lock.take() == .taken,
+                fstat(lock.descriptor, &status) == 0, status.st_uid == geteuid(),
+                (try? GivenFile.names(inFolder: path))?.contains(where: { $0.hasPrefix("data") || $0 == "piped" })
+                    == true
+            else { continue }
+            try? FileManager.default.removeItem(atPath: path)
+        }
+    }
+
     /// Status must not go on trusting what has failed.
     ///
     /// - Parameter isCurrent: the backup is sealed under the live master key.
@@ -99,7 +116,7 @@ package struct BackupTest {
             throw refusal.reason
         } catch let error as StartError where error.cause == .data {
             try? Self.forgetCopy(at: given, of: live)
-            throw error
+            throw isPiped ? StartError(error.description.replacing(source, with: "standard input"), .data) : error
         }
     }
 

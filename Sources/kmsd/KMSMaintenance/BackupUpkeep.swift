@@ -16,10 +16,12 @@ struct BackupUpkeep {
     let folder: String
     let directory: DataDirectory
     let masterKey: MasterKey
+    let environment: BackupEnvironment
 
     func run(after latest: BackupFile) throws -> Result {
-        try BackupRetention(in: folder, of: directory, sparesUnchecked: folder != directory.backups.path)
-            .deleteSuperseded(by: latest)
+        let retention = try BackupRetention(
+            in: folder, of: directory, isCopy: folder != directory.backups.path, environment)
+        try retention.deleteSuperseded(by: latest)
         let context = try ProcessContext.get()
         let live = try KMSDatabase.openWithoutTrace(directory.databaseFile)
         defer { try? live.close() }
@@ -29,11 +31,8 @@ struct BackupUpkeep {
         try file.update(from: live)
         if !file.unapplied.withLock({ $0.isEmpty }) { result.laterRevocations = file.path }
         let earlier = try RetiredKeys(of: directory).update(folder, under: masterKey)
-        // Also the operator's, such as kmsd-monday.
-        let names = ((try? GivenFile.names(inFolder: folder)) ?? []).filter {
-            $0.hasPrefix("kmsd-") && !$0.contains(".unfinished-")
-        }
-        for backup in names.sorted().compactMap({ BackupFile("\(folder)/\($0)") })
+        guard !retention.keepsOldKey else { return result }
+        for backup in try BackupFile.all(in: folder, orNamed: true).backups
         where backup.content.hasEarlierKey(than: latest.content) || hasOldSecrets(backup, like: latest, keys) {
             let old = try ([masterKey] + earlier).first { try $0.id(in: context) == backup.content.masterKeyID }
             if try old.map({ try reseal(backup.path, from: $0, earlier) }) != true {

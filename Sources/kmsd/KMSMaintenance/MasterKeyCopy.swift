@@ -42,9 +42,14 @@ package struct MasterKeyCopy {
     /// - Returns: that name.
     package func save(_ keyFile: String) throws -> String? {
         guard let text = try MasterKeyFile.content(keyFile) else { throw StartError(cannot: "read \(keyFile)", ENOENT) }
-        let earlier = Path.isTaken(file) ? "\(file).old-\(Timestamp.now)-\(newID().suffix(4))" : nil
-        if let earlier, rename(file, earlier) != 0 { throw StartError(cannot: "rename \(file) to \(earlier)", errno) }
-        try DataDirectory(folder).writeAtomically(text, to: file, overwrites: false)
+        var earlier: String?
+        // The folder is never without a key.
+        if let old = try MasterKeyFile.content(file) {
+            let name = "\(file).old-\(Timestamp.now)-\(newID().suffix(4))"
+            try DataDirectory(folder).writeAtomically(old, to: name, overwrites: false)
+            earlier = name
+        }
+        try DataDirectory(folder).writeAtomically(text, to: file, overwrites: true)
         return earlier
     }
 }

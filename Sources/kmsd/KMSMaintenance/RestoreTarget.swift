@@ -120,11 +120,14 @@ struct RestoreTarget {
     /// Removes the directories of interrupted restores that have kmsd's marker and no master key.
     ///
     /// - Returns: the other ones.
-    func removeLeftovers() -> [String] {
+    func removeLeftovers() -> [String] { Self.leftovers(of: directory).filter { !remove($0) }.map(\.path) }
+
+    static func leftovers(of directory: DataDirectory) -> [DataDirectory] {
         let parent = Path.parent(of: directory.absolutePath)
-        let prefix = stagingPrefix.split(separator: "/").last.map(String.init) ?? stagingPrefix
-        let names = ((try? GivenFile.names(inFolder: parent)) ?? []).filter { $0.hasPrefix(prefix) }
-        return names.sorted().map { parent + "/" + $0 }.filter { !remove(DataDirectory($0)) }
+        return ((try? GivenFile.names(inFolder: parent)) ?? []).sorted().map {
+            parent == "/" ? "/" + $0 : parent + "/" + $0
+        }
+        .filter { $0.hasPrefix(directory.absolutePath + ".unfinished-") }.map(DataDirectory.init)
     }
 
     private func remove(_ leftover: DataDirectory) -> Bool {

@@ -56,7 +56,7 @@ struct BackupCommand: ParsableCommand {
         let source = try masterKey.source(prompts: copyTo != nil).readingPipe()
         try data.directory.checkModes()
         if automatic { nice(10) }
-        guard let copyTo else { return try finish(backUp(with: key(from: source))) }
+        guard let copyTo else { return try finish(backUp(to: file, with: key(from: source))) }
         let key: MasterKey
         do {
             key = try DataStore.masterKey(of: data.directory, from: source).key
@@ -66,7 +66,7 @@ struct BackupCommand: ParsableCommand {
         }
         var written: Backup.Result?
         let result = try BackupCopy(of: data.directory, to: copyTo, masterKey: key, Self.environment)
-            .run(onPrune: showPruned) { written = try backUp(with: key) }
+            .run(onPrune: showPruned) { written = try backUp(to: $0, with: key) }
         for line in result.choice.skipped { Output.line("also there:     \(line)") }
         Self.show(oldKeyFiles: result.oldKeyFiles)
         Output.line("tested copy:    \(result.choice.file), of \(Timestamp(seconds: result.time).rfc3339)")
@@ -77,12 +77,16 @@ struct BackupCommand: ParsableCommand {
     private func key(from source: MasterKeySource) throws -> MasterKey? {
         do {
             return try DataStore.masterKey(of: data.directory, from: source).key
-        } catch is StartError where source.file == nil && source.variable == nil && masterKey.passphraseFile == nil {
+        } catch let error as StartError {
+            // A file that no key opens must not become the latest automatic backup.
+            let canDoWithout = error.cause != .configuration || file != nil || automatic
+            guard canDoWithout, source.file == nil, source.variable == nil, masterKey.passphraseFile == nil
+            else { throw error }
             return nil
         }
     }
 
-    private func backUp(with key: MasterKey?) throws -> Backup.Result {
+    private func backUp(to file: String?, with key: MasterKey?) throws -> Backup.Result {
         var backup = Backup(of: data.directory, to: file)
         backup.overwrites = force
         backup.prunes = prune

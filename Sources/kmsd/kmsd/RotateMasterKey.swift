@@ -57,7 +57,9 @@ struct RotateMasterKey: ParsableCommand {
         if let copy { try test(copy, of: new.kind, on: backup) }
         var steps = isRunning ? [] : ["start kmsd"]
         if copy == nil { steps.append("copy the new master key elsewhere, and run kmsd test-backup with that copy") }
-        steps.append("for each folder of copies: kmsd backup --copy-to FOLDER, which re-encrypts them")
+        steps.append(
+            "for each folder of copies: kmsd backup --copy-to FOLDER, which re-encrypts them once the new key is tested"
+        )
         Output.line("next:           " + steps.joined(separator: "\n                "))
     }
 

@@ -73,6 +73,22 @@ struct BackupCopyTests {
         }
     }
 
+    @Test("the keys leave the machine although kmsd's own folder is full, and a restore sees a named backup")
+    func withoutOwnFolder() async throws {
+        try await TestKMS.run { kms in
+            let directory = kms.directory
+            let app = try await kms.app("web")
+            let folder = Path.parent(of: try directory.copyBackup(clockOffset: -60))
+            try await kms.signingKey("k", app)
+            TestDisk(folders: [TestFile(directory.backups.path), directory.files]).set(free: 23_000_000)
+            try directory.testBackup(directory.copyBackup())
+            #expect(try await kms.backupProblems() == [.backupFailed])
+            try await kms.signingKey("newer", app)
+            let named = try directory.backUp(to: folder + "/kmsd-monday").file
+            #expect(try BackupChoice(folder, of: directory).file == named)
+        }
+    }
+
     @Test("a damaged position hides no new key, and makes no old one new", arguments: [0, 1 << 40])
     func position(value: Int) async throws {
         try await TestKMS.run { kms in
@@ -104,7 +120,7 @@ struct BackupCopyTests {
                 try await other.ask(.delete, "/crypto/v1/keys/\(kid)", as: other.administrator()).expect(204)
             }
             let foreign = try BackupCopy(of: clone, to: folder, masterKey: clone.currentKey, .test())
-                .run { try clone.backUp(clockOffset: 60) }.choice.file
+                .run { try clone.backUp(to: $0, clockOffset: 60) }.choice.file
             try await kms.signingKey("newer", app)
             expectFailure(.data, "revocations that this KMS lacks") { try kms.directory.copyBackup(clockOffset: 120) }
             TestFile(folder)[try kms.directory.revocationFile.name].remove()
@@ -151,7 +167,16 @@ struct BackupCopyTests {
             oldKeys.append(try directory.currentKey)
             _ = try MasterKeyRotation(directory, from: .init()) { _ in .file }.run()
         }
-        try directory.copyBackup()
+        // Until the new key is saved, the copy is all that the old one opens.
+        let before = TestFile(first).content
+        for _ in 0..<3 {
+            try directory.backUp()
+            try directory.copyBackup()
+        }
+        #expect(TestFile(first).content == before)
+        try directory.testBackup()
+        try directory.backUp(to: Path.parent(of: first) + "/kmsd-monday")
+        let copy = try directory.copyBackup()
         let folders = [directory.path, KeyFolder(of: directory).path, directory.backups.path, Path.parent(of: first)]
         let files = folders.map(TestFile.init).flatMap { folder in folder.names.map { folder[$0] } }
         let id = try #require(app).id
@@ -163,7 +188,7 @@ struct BackupCopyTests {
             let kinds: [CryptoEngine.Sealed] = [.appSecret(id: id), .tlsKey(name: "server"), .masterKeyCheck]
             #expect(!boxes.contains { box in kinds.contains { (try? engine.open(Array(box), as: $0)) != nil } })
         }
-        #expect(try directory.testBackup(first).masterKey == .current)
+        #expect(try directory.testBackup(copy).masterKey == .current)
         try directory.backUpIfDue()
         #expect(BackupStatus.current(in: directory).oldKeyFiles == [replaced])
     }

@@ -78,7 +78,7 @@ struct KeyFolderTests {
         let shared = try lost.folder("elsewhere").path
         try lost.copyBackup()
         expectFailure(.cannotCreate, "another KMS") {
-            try BackupCopy(of: fresh, to: shared, masterKey: fresh.currentKey, .test()).run { try fresh.backUp() }
+            try BackupCopy(of: fresh, to: shared, masterKey: fresh.currentKey, .test()).run { try fresh.backUp(to: $0) }
         }
         try fresh.backUp(to: shared + "/kmsd-Mon")
         expectFailure(.usage, "more than one KMS") { try BackupChoice(shared, of: fresh) }

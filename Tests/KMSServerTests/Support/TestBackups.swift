@@ -51,7 +51,7 @@ extension DataDirectory {
     /// One look of the server. Returns whether it has written a backup.
     @discardableResult
     func backUpIfDue(clockOffset: Int64 = 0) throws -> Bool {
-        var schedule = BackupSchedule(of: self, masterKey: try currentKey)
+        var schedule = BackupSchedule(of: self, masterKey: try currentKey, .test())
         guard try schedule.isDue(at: Timestamp(seconds: Timestamp.now.seconds + clockOffset)) else { return false }
         try backUp(clockOffset: clockOffset)
         _ = try schedule.isDue()
@@ -61,7 +61,7 @@ extension DataDirectory {
     @discardableResult
     func copyBackup(to name: String = "elsewhere", clockOffset: Int64 = 0) throws -> String {
         try BackupCopy(of: self, to: folder(name).path, masterKey: currentKey, .test(clockOffset: clockOffset))
-            .run { try backUp(clockOffset: clockOffset) }.choice.file
+            .run { try backUp(to: $0, clockOffset: clockOffset) }.choice.file
     }
 
     /// Saves the master key in that folder, and tests the copy.

@@ -45,7 +45,7 @@ package struct BackupRules {
     private var writing: [Finding] {
         var found: [Finding] = []
         if state.isUnresponsive == true {
-            let remedy = "Repair or unmount its disk. kmsd serves meanwhile, but writes no backup."
+            let remedy = "Repair its disk, or run `umount -l`. kmsd serves meanwhile, but writes no backup."
             found.append(Finding(.backupFailed, "kmsd's backup folder does not respond", remedy: remedy))
         } else if state.failed == true {
             let remedy =

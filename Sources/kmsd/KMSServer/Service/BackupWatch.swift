@@ -71,7 +71,7 @@ package final class BackupWatch: Sendable {
     package func exchangeRevocations(with core: KMSCore) async {
         await copyRevocations()
         attempt("the backup folder does not respond") {
-            if isStalled { throw StartError("repair or unmount the disk of \(core.directory.backups.path)") }
+            if isStalled { throw StartError("repair the disk of \(core.directory.backups.path), or run umount -l") }
         }
         let entries = file.unapplied.withLock { $0 }
         guard !entries.isEmpty, let changes = try? await core.replay(entries) else { return }

@@ -9,8 +9,6 @@ package struct BackupFolder: Sendable {
     package let path: String
     private let directory: DataDirectory
 
-    private static var timeoutSeconds: Int { 3 }
-
     init(of directory: DataDirectory) {
         self.directory = directory
         path = directory.sibling("backup")
@@ -18,10 +16,20 @@ package struct BackupFolder: Sendable {
 
     package func make() throws(StartError) { try directory.makeSibling(path) }
 
+    /// Creates the folder, and fails if a write there would hang. A disk may have to spin up first.
+    package func prepare() throws {
+        try withTimeout(seconds: 20) {
+            try make()
+            _ = AtomicFile(file(at: .now))
+        }
+    }
+
     package func file(at time: Timestamp) -> String { "\(path)/kmsd-\(time)" }
 
     /// Accesses the folder for work that must go on without it. After the timeout, `body` continues on its own thread.
-    package func withTimeout<Value: Sendable>(_ body: @escaping @Sendable () throws -> Value) throws -> Value {
+    package func withTimeout<Value: Sendable>(seconds: Int = 3, _ body: @escaping @Sendable () throws -> Value) throws
+        -> Value
+    {
         let outcome = Locked<Result<Value, any Error>?>(nil)
         let done = DispatchSemaphore(value: 0)
         DispatchQueue(label: "kmsd backup folder").async {
@@ -29,24 +37,30 @@ package struct BackupFolder: Sendable {
             outcome.withLock { $0 = result }
             done.signal()
         }
-        let isLate = done.wait(timeout: .now() + .seconds(Self.timeoutSeconds)) == .timedOut
+        let isLate = done.wait(timeout: .now() + .seconds(seconds)) == .timedOut
         guard !isLate, let result = outcome.withLock({ $0 }) else {
-            throw StartError("\(path) does not respond; repair or unmount its disk", .unavailable)
+            throw StartError("\(path) does not respond; repair its disk, or run umount -l", .unavailable)
         }
         return try result.get()
     }
 
     /// The backups in a folder, with the names that this release and the earlier ones give them.
-    package static func files(in folder: String) throws(StartError) -> [String] {
-        let weekdays: [Substring] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"]
+    ///
+    /// - Parameter orNamed: also the files that the operator may have named, such as kmsd-monday.
+    package static func files(in folder: String, orNamed: Bool = false) throws(StartError) -> [String] {
         do throws(GivenFile.Failure) {
             return try GivenFile.names(inFolder: folder)
-                .filter { $0.hasPrefix("kmsd-") && (time(inName: $0) != nil || weekdays.contains($0.dropFirst(5))) }
+                .filter { $0.hasPrefix("kmsd-") && !$0.contains(".unfinished-") && (orNamed || isAutomatic($0)) }
                 .sorted().map { "\(folder)/\($0)" }
         } catch {
             guard error.code == ENOENT else { throw StartError(cannot: "list \(folder)", error.code) }
             return []
         }
+    }
+
+    package static func isAutomatic(_ path: String) -> Bool {
+        let weekdays = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"]
+        return time(inName: path) != nil || weekdays.contains { ("/" + path).hasSuffix("/kmsd-" + $0) }
     }
 
     /// What the clock said when a backup began.

@@ -86,7 +86,7 @@ package enum MasterKeyFile {
                 return FoundMasterKey(key: key, place: .file(file, isWrapped: true))
             }
             throw StartError(
-                "the passphrase does not decrypt the master key \(file); use the most recently set passphrase",
+                "the passphrase does not decrypt the master key \(file); use the most recently set passphrase, and a copy of the file from after that change",
                 .permission)
         }
     }

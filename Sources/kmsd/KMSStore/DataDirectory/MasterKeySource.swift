@@ -145,7 +145,7 @@ extension DataDirectory {
     package func wrongMasterKey(_ place: FoundMasterKey.Place) -> StartError {
         var remedy =
             "restore the correct key, or specify it with --master-key-file; a backup from before a rotation also "
-            + "needs the master.key.old-* files, beside the key or the backup"
+            + "needs the master.key.old-* files, beside the key or the backup. If the key is right, restore an earlier backup"
         if case .variable(let name) = place {
             let own = KeyFolder(of: self).files.first(where: Path.isTaken)
             remedy = "set the correct key" + (own.map { ", or unset \(name), so that \($0) is used" } ?? "")
