@@ -48,7 +48,9 @@ struct BackupRetention: Sendable {
         guard let lock = FileLock(folder: folder) else { throw StartError(cannot: "open \(folder)", errno) }
         guard lock.take(waiting: true) == .taken else { return try body() }
         for name in (try? GivenFile.names(inFolder: folder)) ?? []
-        where name.wholeMatch(of: /(kmsd-\d{8}T\d{6}Z|revocations-\w+)\.unfinished-.*/) != nil {
+        where name.hasPrefix("kmsd-") && name.contains("Z.unfinished-")
+            || name.hasPrefix("revocations-") && name.contains(".unfinished-")
+        {
             unlink("\(folder)/\(name)")
         }
         return try lock.holding(body)

@@ -86,8 +86,8 @@ package struct BackupTest {
 
     /// A killed test has left a whole database. A running one holds its folder's lock before it writes there.
     private func removeLeftovers(in scratch: String) {
-        for name in (try? GivenFile.names(inFolder: scratch)) ?? [] where name.wholeMatch(of: /kmsd-test-\w{6}/) != nil
-        {
+        for name in (try? GivenFile.names(inFolder: scratch)) ?? []
+        where name.hasPrefix("kmsd-test-") && name.count == "kmsd-test-XXXXXX".count {
             let path = "\(scratch)/\(name)"
             var status = stat()
             guard let lock = FileLock(folder: path, followsLink: false), lock.take() == .taken,

@@ -28,7 +28,7 @@ struct BackupUpkeep {
         let keys = try live.read { db in try StoreKeys.open(CryptoEngine(masterKey: masterKey, in: context), in: db) }
         var result = Result()
         let file = RevocationFile(of: directory, keys, in: folder)
-        try file.update(from: live)
+        try file.update()
         if !file.unapplied.withLock({ $0.isEmpty }) { result.laterRevocations = file.path }
         let earlier = try RetiredKeys(of: directory).update(folder, under: masterKey)
         guard !retention.keepsOldKey else { return result }

@@ -122,13 +122,7 @@ struct RestoreTarget {
     /// - Returns: the other ones.
     func removeLeftovers() -> [String] { Self.leftovers(of: directory).filter { !remove($0) }.map(\.path) }
 
-    static func leftovers(of directory: DataDirectory) -> [DataDirectory] {
-        let parent = Path.parent(of: directory.absolutePath)
-        return ((try? GivenFile.names(inFolder: parent)) ?? []).sorted().map {
-            parent == "/" ? "/" + $0 : parent + "/" + $0
-        }
-        .filter { $0.hasPrefix(directory.absolutePath + ".unfinished-") }.map(DataDirectory.init)
-    }
+    static func leftovers(of directory: DataDirectory) -> [DataDirectory] { directory.neighbors(".unfinished-") }
 
     private func remove(_ leftover: DataDirectory) -> Bool {
         guard Path.target(of: leftover.path) == leftover.path,

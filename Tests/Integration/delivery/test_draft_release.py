@@ -71,7 +71,7 @@ def test_the_notes_have_the_upgrade_steps_with_working_links(workspace):
     notes = (workspace / "notes").read_text()
     assert "apt-get install --only-upgrade" in notes
     links = re.findall(r"\]\(([^)]+)\)", notes)
-    assert len(links) > 10
+    assert len(links) == 2 + (ROOT / "docs/operate/upgrade.md").read_text().count("](")
     for link in links:
         path, _, anchor = link.removeprefix(TREE).partition("#")
         assert link.startswith(TREE) and anchor in {"", *anchors(ROOT / path)}, link

@@ -89,6 +89,17 @@ struct BackupCopyTests {
         }
     }
 
+    @Test("a copy of the master key on the disk of kmsd's own key is not elsewhere")
+    func keyBesideOwnKey() throws {
+        let directory = try TestDirectory.make()
+        defer { directory.remove() }
+        var environment = BackupEnvironment()
+        environment.survives = { _, other in !other.hasSuffix("-key") }
+        let copy = try directory.folder("safe")["master.key"].write(#require(directory.keyFile.content))
+        let test = try BackupTest(of: "-", live: directory, masterKey: .init(file: copy.path), environment)
+        #expect(!test.isKeyElsewhere)
+    }
+
     @Test("a damaged position hides no new key, and makes no old one new", arguments: [0, 1 << 40])
     func position(value: Int) async throws {
         try await TestKMS.run { kms in
@@ -149,6 +160,9 @@ struct BackupCopyTests {
             #expect(try !directory.testBackup(copy).isContinued)
             #expect(try await kms.backupProblems().contains(.backupOnDataDisk))
             expectFailure(.data, "would take \(copy)") { try directory.copyBackup() }
+            let sameName = Path.parent(of: copy) + "/" + TestFile(try directory.backUp().file).name
+            try TestFile(sameName).write(#require(TestFile(copy).content))
+            expectFailure(.cannotCreate, "the same name") { try directory.copyBackup() }
         }
     }
 

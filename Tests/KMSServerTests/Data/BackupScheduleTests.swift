@@ -99,6 +99,7 @@ struct BackupScheduleTests {
             if isArchived {
                 let archiver = AuditArchiver(
                     database: kms.core.pool, chain: kms.core.chain, folder: ArchiveFolder(of: directory))
+                try archiver.folder.make()
                 _ = try archiver.archive(through: .max, copiesFirst: true)
                 try archiver.removeArchived()
             }

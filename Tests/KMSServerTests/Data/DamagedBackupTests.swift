@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
+import FortanixAPI
 import FoundationEssentials
 import GRDB
 import KMSFleet
 import KMSMaintenance
+import KMSModel
 import KMSServer
 import KMSStore
 import KMSSupport
@@ -26,7 +28,7 @@ struct DamagedBackupTests {
         }
 
         func expectOthersSign(andVictim: Bool) async throws {
-            try await TestKMS.run(on: directory) { kms in
+            try await TestKMS.run(on: directory) { kms throws in
                 for kid in otherKeys { #expect(try await kms.signs(kid, as: other)) }
                 #expect(try await kms.signs(victimKey, as: victim) == andVictim)
             }
@@ -113,6 +115,24 @@ struct DamagedBackupTests {
         }
     }
 
+    @Test("no key stays exportable if the record of allow-export is damaged")
+    func allowedExports() async throws {
+        try await Self.run { stage in
+            var kid = ""
+            try await TestKMS.run(on: stage.directory) { kms in
+                let body = #"{"name":"open","obj_type":"AES","key_size":128,"key_ops":["EXPORT","ENCRYPT"]}"#
+                kid = try #require(await kms.key(body, stage.other).kid)
+            }
+            try stage.damage("INSERT INTO setting VALUES ('allowed-exports', x'00')")
+            try stage.directory.backUp()
+            try stage.directory.restore(acceptsDamage: true)
+            try await TestKMS.run(on: stage.directory) { kms in
+                let operations = try await kms.stored(kid)?.keyOps
+                #expect(operations?.contains(.export) == false)
+            }
+        }
+    }
+
     @Test("the backup with a key that a restore has left out stays")
     func leftOutKey() async throws {
         try await Self.run { stage in
@@ -164,8 +184,9 @@ struct DamagedBackupTests {
     func page() async throws {
         try await Self.run { stage in
             let database = TestFile(stage.directory.databaseFile)
-            var content = try #require(database.content)
+            // That connection also empties the write-ahead log.
             let start = try await Self.start(ofTree: "audit", in: database)
+            var content = try #require(database.content)
             content.replaceSubrange(start..<start + 4_096, with: repeatElement(0xFF, count: 4_096))
             try database.write(content)
             #expect(try stage.directory.backUp().verdict?.grade == .damaged)
@@ -189,7 +210,7 @@ struct DamagedBackupTests {
             try backup.flipBit(at: try #require(content.firstRange(of: stage.victimKey.utf8)).lowerBound)
             expectFailure(.data, "--accept-damage") { try stage.directory.restore(from: backup.path) }
             try stage.directory.restore(from: backup.path, acceptsDamage: true)
-            try await TestKMS.run(on: stage.directory) { kms in
+            try await TestKMS.run(on: stage.directory) { kms throws in
                 for kid in stage.otherKeys { #expect(try await kms.signs(kid, as: stage.other)) }
             }
         }

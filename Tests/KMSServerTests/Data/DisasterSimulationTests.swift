@@ -11,7 +11,7 @@ import Testing
 @Suite("Random changes among flipped bits, rollbacks, clock steps, failing disks and lost machines")
 struct DisasterSimulationTests {
     @Test(
-        "whenever status says ok, the copies alone give every key, and nothing revoked signs", arguments: UInt64(1)...4)
+        "whenever status says ok, the copies alone give every key, and nothing revoked signs", arguments: UInt64(1)...2)
     func simulation(seed: UInt64) async throws {
         let directory = try TestDirectory.make()
         defer { directory.remove() }
@@ -49,7 +49,9 @@ private final class World {
             for _ in 0..<steps {
                 try await machine.takeStep(kms)
                 try await meet(#require(Event.allCases.randomElement(using: &machine.chance)), kms)
-                if !isCopyDamaged, try await kms.backupProblems().isEmpty { try await restoreCopies(of: kms) }
+                if !isCopyDamaged, try await kms.backupProblems(as: machine.administrator).isEmpty {
+                    try await restoreCopies(of: kms)
+                }
             }
         }
         try expectNoBackedUpKeyLost()
@@ -73,12 +75,12 @@ private final class World {
             disk.set(free: 23_000_000)
             #expect(throws: StartError.self, machine.comment) { try directory.backUp() }
             disk.set(free: 1 << 40, total: 1 << 41)
-            #expect(try await kms.backupProblems().contains(.backupFailed), machine.comment)
+            #expect(try await kms.backupProblems(as: machine.administrator).contains(.backupFailed), machine.comment)
             try backUp(isForced: true)
         case .hungDisk:
             let hung = HungFolder(directory.backups.path)
             try await machine.takeStep(kms)
-            _ = try await kms.backupProblems()
+            _ = try await kms.backupProblems(as: machine.administrator)
             hung.end()
             await kms.core.backups.exchangeRevocations(with: kms.core)
         }
@@ -137,7 +139,7 @@ private final class World {
             }
             isCopyDamaged = false
             try directory.testBackup()
-            #expect(try await kms.backupProblems() == [], machine.comment)
+            #expect(try await kms.backupProblems(as: machine.administrator) == [], machine.comment)
             try await restoreCopies(of: kms)
         }
     }

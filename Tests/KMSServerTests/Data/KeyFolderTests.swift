@@ -19,7 +19,7 @@ struct KeyFolderTests {
         #expect(!Path.isTaken(directory.masterKeyFile))
         try FileManager.default.moveItem(atPath: directory.path, toPath: folder["data-before"].path)
         #expect(try Initialization(directory: directory).run().masterKeyFile == directory.keyFile.path)
-        for (name, file) in [("data-before", "master-2.key"), ("data", "master.key")] {
+        for (name, file) in [("data-before", "master-3.key"), ("data", "master.key")] {
             let found = try DataStore.masterKey(of: DataDirectory(folder[name].path), from: .init())
             #expect(found.place == .file(folder["data-key"][file].path, isWrapped: false))
         }

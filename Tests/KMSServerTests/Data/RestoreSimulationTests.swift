@@ -45,7 +45,7 @@ final class SimulatedMachine {
     let directory: DataDirectory
     var chance: Chance
     var story: [String] = []
-    private var administrator: String = ""
+    private(set) var administrator: String = ""
     /// An app that every backup has, with a key that nobody revokes.
     var witness: (app: TestKMS.TestApp, kid: String)?
     private var keys: [String] = []

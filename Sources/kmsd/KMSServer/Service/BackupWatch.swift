@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 internal import Dispatch
-internal import GRDB
 internal import KMSMaintenance
 package import KMSStore
 internal import KMSSupport
@@ -12,7 +11,6 @@ package final class BackupWatch: Sendable {
     package typealias Writer = @Sendable (MasterKey?, @Sendable (String) -> Void) throws -> Void
 
     private let file: RevocationFile
-    private let pool: DatabasePool
     private let masterKey: MasterKey
     private let logger: Logger
     private let revocations: Worker = Worker("kmsd revocations", overdue: .seconds(15))
@@ -24,7 +22,6 @@ package final class BackupWatch: Sendable {
 
     init(_ store: DataStore, logger: Logger) {
         file = store.revocationFile
-        pool = store.pool
         masterKey = store.masterKey.key
         self.logger = logger
     }
@@ -58,7 +55,7 @@ package final class BackupWatch: Sendable {
             attempt("cannot copy the revocations to the backups") {
                 // A cache can answer for a file, and less often for a listing.
                 _ = try BackupFolder.files(in: Path.parent(of: file.path))
-                try file.update(from: pool)
+                try file.update()
             }
         }
     }

@@ -31,18 +31,26 @@ extension DataDirectory {
     }
 
     /// The data directories that restores have moved aside.
-    package var replaced: [DataDirectory] {
-        Set([absolutePath, DataDirectory(Path.target(of: absolutePath)).absolutePath]).sorted().flatMap { place in
-            let parent = Path.parent(of: place)
-            return ((try? GivenFile.names(inFolder: parent)) ?? []).sorted()
-                .map { DataDirectory(parent == "/" ? "/" + $0 : parent + "/" + $0) }
-                .filter { $0.successor?.path == place }
-        }
+    package var replaced: [DataDirectory] { neighbors("-before").filter { $0.successor != nil } }
+
+    /// The directory that has replaced this one: `DIR` for `DIR-before` and `DIR-before-2`.
+    var successor: DataDirectory? {
+        let place = absolutePath
+        guard let mark = place.ranges(of: "-before").last else { return nil }
+        let rest = place[mark.upperBound...]
+        guard rest.isEmpty || (rest.first == "-" && UInt(rest.dropFirst()) != nil) else { return nil }
+        return DataDirectory(String(place[..<mark.lowerBound]))
     }
 
-    /// The directory that has replaced this one.
-    var successor: DataDirectory? {
-        absolutePath.wholeMatch(of: /(.+)-before(?:-\d+)?/).map { DataDirectory(String($0.1)) }
+    /// The paths that begin with this one and a suffix. A restore works beside the target of a symbolic link.
+    package func neighbors(_ suffix: String) -> [DataDirectory] {
+        Set([absolutePath, DataDirectory(Path.target(of: absolutePath)).absolutePath]).sorted().flatMap { place in
+            let parent = Path.parent(of: place)
+            let paths = ((try? GivenFile.names(inFolder: parent)) ?? []).map {
+                parent == "/" ? "/" + $0 : parent + "/" + $0
+            }
+            return paths.filter { [prefix = place + suffix] in $0.hasPrefix(prefix) }.sorted().map(DataDirectory.init)
+        }
     }
 
     /// A saved copy of the master key must not be lost with kmsd's files, nor be copied with its backups.

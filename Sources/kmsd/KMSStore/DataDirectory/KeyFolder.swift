@@ -27,9 +27,8 @@ package struct KeyFolder {
     }
 
     private var storedFiles: [String] {
-        let names = ((try? GivenFile.names(inFolder: path)) ?? []).compactMap { name in
-            name.wholeMatch(of: /(master(?:-\d+)?\.key)(?:\.new-.*)?/).map { String($0.1) }
-        }
+        let names = ((try? GivenFile.names(inFolder: path)) ?? []).compactMap { $0.split(separator: ".new-").first }
+            .filter { $0 == "master.key" || ($0.hasPrefix("master-") && $0.hasSuffix(".key")) }
         return Set(names).sorted { ($0.count, $0) < ($1.count, $1) }.map { "\(path)/\($0)" }
     }
 

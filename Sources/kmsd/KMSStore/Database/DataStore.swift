@@ -135,7 +135,7 @@ package struct DataStore: Sendable {
     /// After a failure, the database has the only record until the next attempt.
     private func copyRevocations(tell: (String) -> Void) {
         do {
-            try DataDirectory(Path.parent(of: pool.path)).backups.withTimeout { try revocationFile.update(from: pool) }
+            try DataDirectory(Path.parent(of: pool.path)).backups.withTimeout { try revocationFile.update() }
         } catch {
             tell("the revocations were not copied to the backups: \(error)")
         }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-package import GRDB
+internal import GRDB
 internal import Glibc
 package import KMSSupport
 
@@ -32,14 +32,14 @@ package final class RevocationFile: Sendable {
     }
 
     /// Appends the new lines. A file that is new to this process, or that something else has changed, is repaired.
-    package func update(from database: some DatabaseReader) throws {
+    package func update() throws {
         let known = copied.withLock { $0.take() }
         let after = known?.stamp == FileStamp(of: path) ? known?.sequence : nil
-        let (stored, last) = try database.read { db in
+        let (stored, last) = try readDatabase { db in
             (try Revocations.lines(after: after ?? 0, in: db), try Revocations.lastSequence(in: db))
         }
         if after == nil {
-            try repair(stored, database)
+            try repair(stored)
         } else if !stored.isEmpty {
             try append(stored)
         }
@@ -48,10 +48,10 @@ package final class RevocationFile: Sendable {
     }
 
     /// Leaves only the latest line of each subject: no fragment, and no secret under an earlier master key.
-    private func repair(_ stored: [String], _ database: some DatabaseReader) throws {
+    private func repair(_ stored: [String]) throws {
         let present = Set(try lines())
         let others = present.subtracting(stored).compactMap(keys.revocations.entry)
-        let later = try database.read { db in try keys.revocations.newer(others, than: db) }
+        let later = try readDatabase { db in try keys.revocations.newer(others, than: db) }
         unapplied.withLock { $0 = later.filter { $0.sequence > Revocations.upgradeSequence } }
         let wanted =
             try stored.filter(keys.revocations.isAuthentic)
@@ -61,6 +61,13 @@ package final class RevocationFile: Sendable {
         // A command may do this beside the server.
         try DataDirectory(Path.parent(of: path))
             .writeAtomically(Secret(Self.text(wanted)), to: path, overwrites: true, tag: String(newID().suffix(12)))
+    }
+
+    /// After a wait for the backup folder, the caller's connections may be closed.
+    private func readDatabase<Value>(_ body: (Database) throws -> Value) throws -> Value {
+        let database = try KMSDatabase.openWithoutTrace(directory.databaseFile)
+        defer { try? database.close() }
+        return try database.read(body)
     }
 
     private func makeFolder() throws(StartError) {

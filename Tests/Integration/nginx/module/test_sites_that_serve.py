@@ -1,5 +1,6 @@
 """NGINX accepts no site that cannot serve, and a rotation stops none."""
 
+import itertools
 import os
 import ssl
 
@@ -16,12 +17,16 @@ def new_key(kms, authority, name: str, key_type: str = "ec"):
     kms.certificates[name] = authority.issue(kms.public_key_file(name), name)
 
 
+# The keys share a group, in which an ID must be unique.
+FREE_IDS = itertools.count(0xA0)
+
+
 @pytest.mark.parametrize("has_module", [True, False], ids=["module", "provider"])
 @pytest.mark.parametrize(
     ("key_type", "key_id"), [("ec", "label_{}"), ("rsa", "pkcs11:object={}"), ("ec", "pkcs11:object={};id=%{}")]
 )
 def test_an_engine_site_waits_for_its_new_certificate(nginx, kms, authority, contexts, key_type, key_id, has_module):
-    name, identifier = f"site-{os.urandom(4).hex()}", os.urandom(1).hex()
+    name, identifier = f"site-{os.urandom(4).hex()}", f"{next(FREE_IDS):02x}"
     kms.run_kmsctl("key", "generate", name, "--type", key_type, "--id", identifier, "--group", kms.group)
     certificate = nginx.directory / "site.crt"
 
