@@ -144,8 +144,9 @@ extension TestKMS {
     /// The numbers in the log of a copy of the directory as a crash at this moment leaves it.
     fileprivate func numbers(afterCrash change: (DataDirectory) throws -> Void) async throws -> [Int] {
         let copy = DataDirectory(directory.path + "-crashed")
-        defer { try? FileManager.default.removeItem(atPath: copy.path) }
+        defer { copy.remove() }
         try FileManager.default.copyItem(atPath: directory.path, toPath: copy.path)
+        try FileManager.default.copyItem(atPath: KeyFolder(of: directory).path, toPath: KeyFolder(of: copy).path)
         try change(copy)
         let core = try await KMSCore.open(copy, logger: Logger(label: "test"))
         defer { try? core.pool.close() }
