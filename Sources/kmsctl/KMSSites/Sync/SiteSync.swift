@@ -300,8 +300,6 @@ package final class SiteSync {
     /// Returns whether the site's status can have changed.
     private func renew(_ status: SiteStatus, _ slot: SlotView) throws -> Bool {
         let site = status.site
-        // A new certificate would hide that its key is the older one.
-        try observer.formerKeys.noteReturns(among: [status])
         var settings = options.renewal
         if settings.names.isEmpty {
             // The chain may be lost, or be for a key that the KMS no longer has.
