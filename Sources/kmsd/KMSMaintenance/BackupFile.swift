@@ -25,9 +25,9 @@ struct BackupFile: Sendable {
 
     /// Returns nil unless the file is a readable backup.
     init?(_ path: String) {
-        // SQLite would wait for a pipe's writer.
+        // SQLite would wait for a pipe's writer, and cannot commit a transaction that has met a damaged page.
         guard FileStamp(of: path)?.size ?? 0 > 0,
-            let (text, content) = try? KMSDatabase.openForReading(path).read({ db in
+            let (text, content) = try? KMSDatabase.openForReading(path).unsafeRead({ db in
                 (try SettingStore.value(.backup, in: db) ?? [], try BackupContent(db))
             }),
             let manifest = try? JSONDecoder().decode(Manifest.self, from: Data(text)),

@@ -51,7 +51,7 @@ package struct BackupSchedule: Sendable {
         let survey = try look()
         let database = try KMSDatabase.openWithoutTrace(directory.databaseFile)
         defer { try? database.close() }
-        let live = try database.read(BackupContent.init)
+        let live = try database.unsafeRead(BackupContent.init)
         publish(survey.files, live)
         defer { isFirstLook = false }
         if !hasAskedToReseal, survey.files.own.contains(where: { $0.content.hasEarlierKey(than: live) }) {

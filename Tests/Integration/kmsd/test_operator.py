@@ -98,7 +98,7 @@ def test_backup_writes_over_nothing_but_files_elsewhere(new_kms, refused, tmp_pa
     assert link.is_symlink() and old.stat().st_ino != replaced and old.read_bytes().startswith(b"SQLite format 3")
 
 
-def test_restore_takes_no_link_and_no_pipe(new_kms, refused, tmp_path):
+def test_restore_takes_no_pipe_and_no_link_of_another_user(new_kms, refused, tmp_path):
     kms = new_kms()
     backup = tmp_path / "backup"
     run(kms.program, "backup", "--data", kms.data, backup)
@@ -107,6 +107,7 @@ def test_restore_takes_no_link_and_no_pipe(new_kms, refused, tmp_path):
     os.mkfifo(pipe)
     empty.mkdir()
     link.symlink_to(empty)
+    os.lchown(link, 65534, 65534)
     new = tmp_path / "new"
     assert "not a regular file" in refused(DATA, "restore", "--data", new, *key, pipe)
     assert "has no automatic backup" in refused(66, "restore", "--data", new, *key, tmp_path)
