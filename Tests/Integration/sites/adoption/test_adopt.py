@@ -308,5 +308,7 @@ def test_status_names_who_can_export_or_delete_a_sites_key(web):
     found = findings()
     assert {kind: one["subjects"] for kind, one in found.items()} == {"app-can-delete": [app], "key-exportable": [key]}
     for one in found.values():
-        web.kms.run_kmsctl(*shlex.split(re.search("`kmsctl (.*)`", one["remedy"])[1].replace("KEY", key)))
+        words = shlex.split(re.search("`kmsctl (.*)`", one["remedy"])[1].replace("KEY", key))
+        # At a terminal, the removal of EXPORT asks first.
+        web.kms.run_kmsctl(*words, *["--yes"] * ("--no-export" in words))
     assert findings() == {} and web.uses_kms(f"{web.name}.test")
