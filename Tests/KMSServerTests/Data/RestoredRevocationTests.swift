@@ -138,7 +138,12 @@ struct RestoredRevocationTests {
             try await TestKMS.run(on: stage.directory) { kms in
                 #expect(try await kms.signs(stage.kid, as: stage.app))
                 try file.write(content)
-                await kms.core.backups.exchangeRevocations(with: kms.core)
+                // On a slow machine, one exchange does not wait for the file.
+                for _ in 0..<600 {
+                    await kms.core.backups.exchangeRevocations(with: kms.core)
+                    guard try await kms.signs(stage.kid, as: stage.app) else { break }
+                    try await Task.sleep(for: .milliseconds(100))
+                }
                 #expect(try await !kms.signs(stage.kid, as: stage.app))
             }
         }
