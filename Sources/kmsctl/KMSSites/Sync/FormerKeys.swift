@@ -32,11 +32,12 @@ struct FormerKeys {
     /// Call it before the steps, so that an interrupted run forgets nothing.
     mutating func noteReturns(among statuses: [SiteStatus]) throws {
         let returns = statuses.map(\.observation).compactMap { seen -> String? in
-            guard let installed = seen.installed, let next = seen.storedChain, let keys = seen.keys,
-                keys.canSign[installed.publicKeyInfo] == nil, keys.canSign[next.publicKeyInfo] == true,
-                next.validity.lowerBound < installed.validity.lowerBound
+            guard let installed = seen.installed, let keys = seen.keys, keys.canSign[installed.publicKeyInfo] == nil
             else { return nil }
-            return next.publicKeyDigest
+            // A chain file outlives the restore, so only its history has the earlier key.
+            return ([seen.storedChain].compactMap(\.self) + seen.history).first { chain in
+                keys.canSign[chain.publicKeyInfo] == true && chain.validity.lowerBound < installed.validity.lowerBound
+            }?.publicKeyDigest
         }
         try save(digests.union(returns))
     }

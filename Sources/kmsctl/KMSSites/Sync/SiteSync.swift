@@ -124,6 +124,7 @@ package final class SiteSync {
         configuredFiles = try ChallengeUpdate(observer).writeMissingSnippet()
         try observe(sites)
         try writeSurvivors()
+        try observer.formerKeys.noteReturns(among: outcomes.map(\.status))
         for index in outcomes.indices where outcomes[index].depth == .full {
             // The last failure stays if this run does not repeat its step.
             let isRepeated = options.ordersCertificates || observer.record[outcomes[index].site].failure?.step != .renew
@@ -321,8 +322,6 @@ package final class SiteSync {
     private func updateServer(of indices: [Int]) throws {
         let pending = indices.filter { outcomes[$0].depth == .full && outcomes[$0].status.nginxStep != nil }
         guard !pending.isEmpty else { return }
-        try observer.formerKeys.noteReturns(
-            among: pending.map { outcomes[$0].status }.filter { $0.site.service == nil })
         let update = ServerUpdate(observer, allowsDowngrade: options.renewal.allowsDowngrade)
         let results = try update.run(pending.map { outcomes[$0].status })
         let current = try refreshedSites()
