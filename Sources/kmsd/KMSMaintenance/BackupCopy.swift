@@ -157,7 +157,7 @@ package struct BackupCopy {
         let others = choice.otherEnds.filter { (try? $0.keys(missingIn: live)) != 0 }
         copy.unrelatedFiles = others.prefix(BackupStatus.maxFiles).map(\.path)
         copy.oldKeyFiles = Array(upkeep.oldKeyFiles.prefix(BackupStatus.maxFiles))
-        try BackupStatus.update(in: directory) { $0.record(copy) }
+        try BackupStatus.update(in: directory) { $0.record(copy, copiedTo: folder) }
         return Result(choice: choice, time: backup.time, oldKeyFiles: upkeep.oldKeyFiles)
     }
 }

@@ -73,6 +73,17 @@ struct BackupCopyTests {
         }
     }
 
+    @Test("a test of an earlier copy does not end the failure to write into its folder")
+    func testIsNoCopy() async throws {
+        try await TestKMS.run { kms in
+            let copy = try kms.directory.copyBackup()
+            try TestFile(Path.parent(of: copy))["master.key"].write([])
+            #expect(throws: StartError.self) { try kms.directory.copyBackup() }
+            try kms.directory.testBackup(copy)
+            #expect(try await kms.backupProblems() == [.backupFailed])
+        }
+    }
+
     @Test("the keys leave the machine although kmsd's own folder is full, and a restore sees a named backup")
     func withoutOwnFolder() async throws {
         try await TestKMS.run { kms in
@@ -157,6 +168,8 @@ struct BackupCopyTests {
         try await TestKMS.run(on: directory) { kms in
             try await kms.signingKey("other", kms.app("web"))
             #expect(try await kms.backupProblems().contains(.backupOnDataDisk))
+            let metrics = try await kms.ask(.get, "/metrics", as: kms.administrator()).text
+            #expect(metrics.contains("\nkmsd_backup_last_copy_timestamp_seconds 0\n"))
             #expect(try !directory.testBackup(copy).isContinued)
             #expect(try await kms.backupProblems().contains(.backupOnDataDisk))
             expectFailure(.data, "would take \(copy)") { try directory.copyBackup() }

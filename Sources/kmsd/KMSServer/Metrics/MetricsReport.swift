@@ -18,7 +18,7 @@ struct MetricsReport {
         addRequests(to: &out)
         addConnections(to: &out)
         try await addCore(to: &out)
-        addBackup(to: &out)
+        try await addBackup(to: &out)
         addProcess(to: &out)
         return out.text
     }
@@ -125,16 +125,17 @@ struct MetricsReport {
         }
     }
 
-    private func addBackup(to out: inout Exposition) {
+    private func addBackup(to out: inout Exposition) async throws {
         guard let status = try? FileLimit.withSpareDescriptors({ BackupStatus.current(in: core.directory) }) else {
             return
         }
+        let copy = try await core.pool.read(status.copy(continuedBy:))
         out.add(
             "kmsd_backup_last_success_timestamp_seconds", .gauge,
             "Last backup that has passed the checks of a restore, in Unix time; 0 if none.", status.lastSuccess)
         out.add(
             "kmsd_backup_last_copy_timestamp_seconds", .gauge,
-            "Last tested backup on another disk or machine, in Unix time; 0 if none.", status.copy?.time ?? 0)
+            "Last tested backup on another disk or machine, in Unix time; 0 if none.", copy?.time ?? 0)
         let hasFailed = status.hasFailed || status.isDamaged || !status.failedCopies.isEmpty || core.backups.hasFailed
         out.add(
             "kmsd_backup_failed", .gauge, "1 if the last backup or its copy has failed, or is damaged.",

@@ -60,10 +60,12 @@ package struct BackupStatus: Codable, Equatable, Sendable {
     }
 
     /// A success ends another folder's failure only if that folder has never worked, or was given up 36 hours ago.
-    package mutating func record(_ new: Copy) {
+    ///
+    /// - Parameter folder: where `--copy-to` has just written. A test alone does not show that the next copy will work.
+    package mutating func record(_ new: Copy, copiedTo folder: String? = nil) {
         copy = new
         targets = targets.filter { $0.value.hasWorked && $0.value.lastAttempt > new.testedAt - 36 * 3_600 }
-        if new.file != "-" { targets[Path.parent(of: new.file)] = Target(lastAttempt: new.testedAt, hasWorked: true) }
+        if let folder { targets[folder] = Target(lastAttempt: new.testedAt, hasWorked: true) }
     }
 
     /// The copy, unless the data was put back or its master key was replaced since.
