@@ -69,7 +69,7 @@ package struct Backup: Sendable {
         let folder = directory.backups
         try folder.prepare()
         return try BackupRetention.locking(folder.path) {
-            let start = try startTime()
+            let start = startTime()
             var name = start
             while Path.isTaken(folder.file(at: name)) { name = Timestamp(seconds: name.seconds + 1) }
             var (result, written) = try create(folder.file(at: name), start: start, onPrune, tell)
@@ -201,12 +201,10 @@ package struct Backup: Sendable {
     }
 
     /// Clients compare whole seconds. If the newest object is of this second, the backup begins in the next one.
-    private func startTime() throws -> Timestamp {
-        let source = try KMSDatabase.openWithoutTrace(directory.databaseFile)
-        defer { try? source.close() }
+    private func startTime() -> Timestamp {
         let query: String = "SELECT json_extract(attributes, '$.created_at') FROM sobject ORDER BY rowid DESC LIMIT 1"
         // The integrity check reports a damaged database.
-        let newest: String? = try? source.read { db in try String.fetchOne(db, sql: query) }
+        let newest: String? = try? KMSDatabase.read(directory) { db in try String.fetchOne(db, sql: query) }
         for _ in 0..<50 where Timestamp.now.description == newest { Gate.pause(milliseconds: 25) }
         return environment.now()
     }

@@ -8,7 +8,7 @@ internal import KMSSupport
 /// What a backup says about itself. Nothing here is authenticated before `isAuthentic` has said so.
 struct BackupFile: Sendable {
     struct Manifest: Codable, Sendable {
-        /// Of this format.
+        /// The version of the manifest's format.
         var version: Int = 1
         let kmsd: String
         /// When it began. RFC 3339, UTC.
@@ -76,9 +76,8 @@ struct BackupFile: Sendable {
             return nil
         }
         return try later.read { db in
-            let lookup = try db.cachedStatement(sql: "SELECT 1 FROM sobject WHERE kid = ? AND sealed_value IS NOT NULL")
-            return try kids.compactMap(\.self).count { kid in
-                try Int.fetchOne(lookup, arguments: [kid]) == nil && !Revocations.hasDeletion(of: kid, in: db)
+            try kids.compactMap(\.self).count { kid in
+                try !Self.hasSecret(of: kid, in: db) && !Revocations.hasDeletion(of: kid, in: db)
             }
         }
     }
@@ -86,10 +85,14 @@ struct BackupFile: Sendable {
     func hasAny(of kids: [String]) -> Bool {
         guard !kids.isEmpty else { return false }
         let found = try? KMSDatabase.openForReading(path).read { db in
-            let lookup = try db.cachedStatement(sql: "SELECT 1 FROM sobject WHERE kid = ? AND sealed_value IS NOT NULL")
-            return try kids.contains { try Int.fetchOne(lookup, arguments: [$0]) != nil }
+            try kids.contains { try Self.hasSecret(of: $0, in: db) }
         }
         return found == true
+    }
+
+    private static func hasSecret(of kid: String, in db: Database) throws -> Bool {
+        let lookup = try db.cachedStatement(sql: "SELECT 1 FROM sobject WHERE kid = ? AND sealed_value IS NOT NULL")
+        return try Int.fetchOne(lookup, arguments: [kid]) != nil
     }
 
     func isAuthentic(under key: BackupKey) throws -> Bool { try BackupMAC.isValid(in: path, key: key) }

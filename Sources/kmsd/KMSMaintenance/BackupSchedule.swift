@@ -98,10 +98,7 @@ package struct BackupSchedule: Sendable {
     /// The data that restores have moved aside or left unfinished, and that an earlier master key opens.
     static func replacedData(of directory: DataDirectory, before live: BackupContent) -> [String] {
         (directory.replaced + RestoreTarget.leftovers(of: directory)).filter { data in
-            guard Path.isTaken(data.databaseFile), let database = try? KMSDatabase.openWithoutTrace(data.databaseFile)
-            else { return false }
-            defer { try? database.close() }
-            return (try? database.read(BackupContent.init))?.hasEarlierKey(than: live) == true
+            (try? KMSDatabase.read(data, BackupContent.init))?.hasEarlierKey(than: live) == true
         }.map(\.path)
     }
 }

@@ -23,9 +23,9 @@ struct BackupUpkeep {
             in: folder, of: directory, isCopy: folder != directory.backups.path, environment)
         try retention.deleteSuperseded(by: latest)
         let context = try ProcessContext.get()
-        let live = try KMSDatabase.openWithoutTrace(directory.databaseFile)
-        defer { try? live.close() }
-        let keys = try live.read { db in try StoreKeys.open(CryptoEngine(masterKey: masterKey, in: context), in: db) }
+        let keys = try KMSDatabase.read(directory) { db in
+            try StoreKeys.open(CryptoEngine(masterKey: masterKey, in: context), in: db)
+        }
         var result = Result()
         let file = RevocationFile(of: directory, keys, in: folder)
         try file.update()

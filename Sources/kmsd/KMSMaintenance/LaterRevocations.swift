@@ -23,9 +23,8 @@ struct LaterRevocations {
         }
         for earlier in [directory] + directory.replaced where Path.isTaken(earlier.databaseFile) {
             do {
-                let database = try KMSDatabase.openWithoutTrace(earlier.databaseFile)
-                defer { try? database.close() }
-                entries += try database.read { db in try Revocations.lines(in: db) }.compactMap(keys.revocations.entry)
+                let lines = try KMSDatabase.read(earlier) { db in try Revocations.lines(in: db) }
+                entries += lines.compactMap(keys.revocations.entry)
                 if earlier.path == directory.path { hasReadData = true }
             } catch {
                 // The file beside the backups has the same entries.

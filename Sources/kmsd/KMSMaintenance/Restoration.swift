@@ -254,9 +254,7 @@ package struct Restoration: Sendable {
         }
         guard Path.isTaken(directory.databaseFile) else { return }
         // The data is often replaced because it is damaged.
-        let database = try? KMSDatabase.openWithoutTrace(directory.databaseFile)
-        defer { try? database?.close() }
-        guard let before = try? database?.read(names) else {
+        guard let before = try? KMSDatabase.read(directory, names) else {
             result.isKeptDataUnreadable = true
             return
         }

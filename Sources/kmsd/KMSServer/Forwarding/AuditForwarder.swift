@@ -142,7 +142,9 @@ package final class AuditForwarder: Sendable {
 
     /// Returns once the target has all lines.
     private func write(_ lines: [(json: [UInt8], position: Int64)], to target: any AuditTarget) throws {
-        var (written, flushed, openCount): (Int, Int, Int) = (0, 0, target.openCount)
+        var written = 0
+        var flushed = 0
+        var openCount = target.openCount
         func flush() throws {
             try target.flush()
             guard written > flushed else { return }

@@ -144,9 +144,7 @@ package struct DataStore: Sendable {
     /// Finds the master key, and proves that it is the database's. Nothing is written.
     package static func masterKey(of directory: DataDirectory, from source: MasterKeySource) throws -> FoundMasterKey {
         let journal = try JournalFiles(in: directory.path)
-        let database = try KMSDatabase.openWithoutTrace(directory.databaseFile)
-        defer { try? database.close() }
-        return try database.read { db in
+        return try KMSDatabase.read(directory) { db in
             let found = try directory.masterKey(from: source, in: db)
             try refuseGap(in: db, of: directory, try engine(directory, found, in: db), journal)
             return found

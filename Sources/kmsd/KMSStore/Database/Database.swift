@@ -58,6 +58,13 @@ package enum KMSDatabase {
         return try queue(path, isReadOnly: hasLog || !Path.isTaken(path), "restore it from a backup")
     }
 
+    /// Runs one transaction on a connection of `openWithoutTrace`.
+    package static func read<Value>(_ directory: DataDirectory, _ body: (Database) throws -> Value) throws -> Value {
+        let database = try openWithoutTrace(directory.databaseFile)
+        defer { try? database.close() }
+        return try database.read(body)
+    }
+
     private static func queue(
         _ path: String, isReadOnly: Bool, _ remedy: String, _ rows: RowMACs? = nil
     ) throws -> DatabaseQueue {

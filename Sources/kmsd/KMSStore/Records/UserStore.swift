@@ -135,11 +135,15 @@ package enum UserStore {
         }
     }
 
-    private static func checkAdministrator(of account: String, in db: Database) throws {
+    static func hasAdministrator(_ account: String, in db: Database) throws -> Bool {
         let count = try Int.fetchOne(
             db, sql: "SELECT count(*) FROM member WHERE acct_id = ? AND role = ? AND enabled AND NOT pending",
             arguments: [account, AccountRole.administrator.rawValue])
-        guard let count, count > 0 else {
+        return count ?? 0 > 0
+    }
+
+    private static func checkAdministrator(of account: String, in db: Database) throws {
+        guard try hasAdministrator(account, in: db) else {
             throw KMSError.conflict("The account needs an administrator; add another one first")
         }
     }

@@ -35,7 +35,8 @@ package final class RevocationFile: Sendable {
     package func update() throws {
         let known = copied.withLock { $0.take() }
         let after = known?.stamp == FileStamp(of: path) ? known?.sequence : nil
-        let (stored, last) = try readDatabase { db in
+        // After a wait for the backup folder, the caller's connections may be closed.
+        let (stored, last) = try KMSDatabase.read(directory) { db in
             (try Revocations.lines(after: after ?? 0, in: db), try Revocations.lastSequence(in: db))
         }
         if after == nil {
@@ -51,7 +52,7 @@ package final class RevocationFile: Sendable {
     private func repair(_ stored: [String]) throws {
         let present = Set(try lines())
         let others = present.subtracting(stored).compactMap(keys.revocations.entry)
-        let later = try readDatabase { db in try keys.revocations.newer(others, than: db) }
+        let later = try KMSDatabase.read(directory) { db in try keys.revocations.newer(others, than: db) }
         unapplied.withLock { $0 = later.filter { $0.sequence > Revocations.upgradeSequence } }
         let wanted =
             try stored.filter(keys.revocations.isAuthentic)
@@ -61,13 +62,6 @@ package final class RevocationFile: Sendable {
         // A command may do this beside the server.
         try DataDirectory(Path.parent(of: path))
             .writeAtomically(Secret(Self.text(wanted)), to: path, overwrites: true, tag: String(newID().suffix(12)))
-    }
-
-    /// After a wait for the backup folder, the caller's connections may be closed.
-    private func readDatabase<Value>(_ body: (Database) throws -> Value) throws -> Value {
-        let database = try KMSDatabase.openWithoutTrace(directory.databaseFile)
-        defer { try? database.close() }
-        return try database.read(body)
     }
 
     private func makeFolder() throws(StartError) {

@@ -180,10 +180,7 @@ package struct Salvage {
     }
 
     private func addAdministrator(to account: String) throws -> String? {
-        let sql = "SELECT count(*) FROM member WHERE acct_id = ? AND role = ? AND enabled AND NOT pending"
-        guard try Int.fetchOne(db, sql: sql, arguments: [account, AccountRole.administrator.rawValue]) == 0 else {
-            return nil
-        }
+        guard try !UserStore.hasAdministrator(account, in: db) else { return nil }
         let email = "recovery-\(newID().suffix(6))@localhost"
         try UserStore.insert(
             UserRecord(id: newID(), acctID: account, email: email, passwordHash: UserStore.lockedHash, createdAt: .now),

@@ -91,9 +91,7 @@ extension AuditStore {
 
     /// Removes rows that kmsd has not written, and that would be in the way of its next records.
     static func remove(after sequence: Int64, in db: Database) throws {
-        _ = CSQLite_set_triggers(db.sqliteConnection, 0)
-        defer { _ = CSQLite_set_triggers(db.sqliteConnection, 1) }
-        try DirectStatement("DELETE FROM audit WHERE sequence > ?", in: db).run(.integer(sequence))
+        try runWithoutTriggers("DELETE FROM audit WHERE sequence > ?", sequence, in: db)
     }
 
     /// Stores a link, and removes the records before its border.
@@ -102,8 +100,12 @@ extension AuditStore {
     /// SQLite look up each row twice more.
     static func remove(to link: AuditLink, in db: Database) throws {
         try setLink(link, in: db)
+        try runWithoutTriggers("DELETE FROM audit WHERE sequence <= ?", link.removed.sequence, in: db)
+    }
+
+    private static func runWithoutTriggers(_ sql: String, _ sequence: Int64, in db: Database) throws {
         _ = CSQLite_set_triggers(db.sqliteConnection, 0)
         defer { _ = CSQLite_set_triggers(db.sqliteConnection, 1) }
-        try DirectStatement("DELETE FROM audit WHERE sequence <= ?", in: db).run(.integer(link.removed.sequence))
+        try DirectStatement(sql, in: db).run(.integer(sequence))
     }
 }
