@@ -42,11 +42,26 @@ package struct BackendError: Error, Sendable, CustomStringConvertible {
         case publicKeyOnly
         case unsupportedType(String)
         case invalidSignature, wrongChecksum
+        /// The request needs a quorum's approval, and the caller does not wait for that.
+        case approvalRequired
+        /// The caller has waited for an approval in vain.
+        case notApproved
+        /// The KMS no longer has the state of a multi-part operation.
+        case operationEnded
+    }
+
+    /// What is known of a change that got no response.
+    package enum Delivery: Sendable {
+        case unknown
+        case notSent
+        /// A kept connection has ended without a byte of the response. Most likely the server had just closed it.
+        case connectionClosed
     }
 
     package var kind: Kind
     package var cause: Cause?
     package var message: String
+    package var delivery: Delivery = .unknown
     /// What the operator can do, as sentences, if the backend knows the exact cause. It replaces the general remedy.
     package var remedy: String?
     /// Set if another node may serve the request.

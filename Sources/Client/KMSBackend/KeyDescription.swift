@@ -52,7 +52,7 @@ package struct KeyDescription: Sendable, Hashable {
     /// The key whose name this one took in a rotation, if the KMS links them.
     package var predecessor: KeyID?
 
-    /// RFC 3339, if the KMS tells. Only kmsctl parses it.
+    /// RFC 3339, if the KMS tells. The module only compares it, and kmsctl parses it.
     package var creationTime: String?
 
     package init(id: KeyID, name: String, type: ObjectType, operations: KeyOperations) {

@@ -122,6 +122,9 @@ package struct TransportError: Error, Sendable {
     package var tlsFailure: TLSFailure?
     /// Not one byte of the request left, so that even a request with consequences may be tried again.
     package var wasNeverSent: Bool
+    /// The connection had been kept from an earlier request and ended before one byte of the answer: most likely the
+    /// server had closed it while it was idle.
+    package var isStaleConnection: Bool = false
     /// nil where nothing was sent.
     package var trace: RequestTrace?
 

@@ -12,6 +12,7 @@ import resource
 import subprocess
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import cryptoki as ck
@@ -151,6 +152,13 @@ class Inside:
 
     def sign(self, key: int):
         return self._sign(self.session, key)
+
+    def start_signature(self, key: int):
+        """Signs in another thread and session, so that the host takes further orders."""
+        self.signature = ThreadPoolExecutor(1).submit(self._sign, self.library.open(self.session.slot), key)
+
+    def finish_signature(self):
+        return self.signature.result()
 
     def sign_in_threads(self, key: int, count: int):
         sessions = [self.library.open(self.session.slot) for _ in range(count)]

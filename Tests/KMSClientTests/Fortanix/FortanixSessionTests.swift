@@ -26,7 +26,9 @@ struct FortanixSessionTests {
     @Test func anAppWithACertificateHasNoSecret() throws {
         let transport = kms { _, _ in answer(404) }
         let app = "11111111-2222-3333-4444-555555555555"
-        let backend = FortanixDSM(transport: transport, appID: app)
+        var settings = Configuration.Slot()
+        settings[FortanixSettings.self].appID = app
+        let backend = FortanixDSM(transport: transport, settings: settings)
         try backend.authenticate(Secret(""), deadline: soon)
         // base64 of the app and a colon.
         #expect(

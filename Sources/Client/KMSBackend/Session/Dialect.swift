@@ -9,6 +9,9 @@ package protocol Dialect: Sendable {
     /// Whether the KMS may lock a credential after many failed logins.
     var locksOut: Bool { get }
 
+    /// Whether each change is one request that cannot take effect twice, as a creation under a unique name.
+    var hasAtomicChanges: Bool { get }
+
     /// As `Backend.checkForm`.
     func checkForm(of credential: Secret) throws(BackendError)
 
@@ -24,6 +27,10 @@ package protocol Dialect: Sendable {
 
     /// Ends a session. Without `waits`, it may return before the KMS has confirmed that.
     func end(_ token: SessionToken, on session: KMSSession, waits: Bool, deadline: Deadline) throws(BackendError)
+
+    /// The response to a request that the KMS runs only after an approval.
+    func approvedResponse(to request: HTTPRequest, after refusal: BackendError, _ call: KMSCall, on session: KMSSession)
+        throws(BackendError) -> HTTPResponse
 
     /// Whether the KMS no longer knows the token, or never did.
     func isSessionLost(_ response: HTTPResponse) -> Bool
@@ -45,6 +52,12 @@ extension Dialect {
     package var headers: RequestHeaders? { nil }
 
     package var locksOut: Bool { true }
+
+    package var hasAtomicChanges: Bool { false }
+
+    package func approvedResponse(to _: HTTPRequest, after refusal: BackendError, _: KMSCall, on _: KMSSession)
+        throws(BackendError) -> HTTPResponse
+    { throw refusal }
 
     package func checkForm(of credential: Secret) throws(BackendError) {}
     package func remedy(for response: HTTPResponse) -> String? { nil }

@@ -102,7 +102,7 @@ package final class KMSSession: Sendable {
     ///   - request: gets the token's header.
     ///   - secrets: what is in the request and must not be quoted, should a refusal repeat it.
     ///   - lacksKey: whether a successful response means that the node lacks the key, as an empty search result does.
-    package func perform(
+    package func route(
         _ request: inout HTTPRequest, doing: String, secrets: [Secret] = [], deadline: Deadline,
         lacksKey: (HTTPResponse) -> Bool = { _ in false }
     ) throws(BackendError) -> HTTPResponse {
@@ -158,7 +158,10 @@ package final class KMSSession: Sendable {
         } catch {
             // A request that failed here says nothing of the KMS.
             if error.kind != .refused, error.kind != .noMemory { note(isAway: true) }
-            throw BackendError(error)
+            var failure = BackendError(error)
+            if dialect.hasAtomicChanges, error.isStaleConnection { failure.delivery = .connectionClosed }
+            if dialect.hasAtomicChanges, error.wasNeverSent { failure.delivery = .notSent }
+            throw failure
         }
         note(isAway: false)
         // These two mean the same from any server.

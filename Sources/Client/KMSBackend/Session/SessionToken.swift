@@ -19,13 +19,16 @@ package final class SessionToken: Sendable {
     let hasLease: Bool
     /// What doctor says about the login that gave this token.
     let report: LoginReport?
+    /// Whether the KMS is known to be the peer of the connection, with no HTTP proxy before it.
+    package let isDirect: Bool
     private let generation = Gate.generation
     private let forks = Gate.forks
     private let span: Atomic<Int>
     /// When its life began anew, on the monotonic clock, in nanoseconds.
     private let began = Atomic(Deadline.now)
 
-    package init(header: Secret, owner: String, life: Life, report: LoginReport? = nil) {
+    package init(header: Secret, owner: String, life: Life, report: LoginReport? = nil, isDirect: Bool = false) {
+        self.isDirect = isDirect
         authorization = Authorization(header)
         self.owner = owner
         self.report = report

@@ -7,11 +7,17 @@ internal import KMSTransport
 
 /// Sessions and refusals of Fortanix's API. The credential is an Authorization header.
 struct FortanixDialect: Dialect {
+    /// Without it, a request that needs approval is refused.
+    var approvals: FortanixApprovals?
+
+    var hasAtomicChanges: Bool { true }
+
     func logIn(
         _ credential: Secret, on session: KMSSession, deadline: Deadline
     ) throws(BackendError) -> SessionToken {
-        var response = try session.send(
-            HTTPRequest(.post, "/sys/v1/session/auth", authorization: credential), deadline: deadline)
+        var request = HTTPRequest(.post, "/sys/v1/session/auth", authorization: credential)
+        request.wantedHeader = "connection"
+        var response = try session.send(request, deadline: deadline)
         defer { response.wipeBody() }
         session.noteLogin(isRefused: !response.isSuccess)
         guard response.isSuccess else {
@@ -32,7 +38,8 @@ struct FortanixDialect: Dialect {
         let report = answer.credentialValidUntil.map(LoginReport.init(replacedAPIKeyUntil:))
         return SessionToken(
             header: Secret("Bearer " + answer.accessToken), owner: answer.entityID,
-            life: .idle(max(0, answer.expiresIn)), report: report)
+            life: .idle(max(0, answer.expiresIn)), report: report,
+            isDirect: response.wantedHeader == AuthResponse.directConnection)
     }
 
     /// The session goes on, and with it the transient keys, which a new one would not know. Another process may have kept
@@ -48,8 +55,16 @@ struct FortanixDialect: Dialect {
     func end(_ token: SessionToken, on session: KMSSession, waits: Bool, deadline: Deadline) throws(BackendError) {
         var request = HTTPRequest(.post, "/sys/v1/session/terminate")
         request.authorization = token.authorization
-        request.needsResponse = waits
+        // A proxy drops the request of a client that has left.
+        request.needsResponse = waits || !token.isDirect
         _ = try session.send(request, deadline: deadline)
+    }
+
+    func approvedResponse(to request: HTTPRequest, after refusal: BackendError, _ call: KMSCall, on session: KMSSession)
+        throws(BackendError) -> HTTPResponse
+    {
+        guard let approvals else { throw refusal }
+        return try approvals.response(to: request, after: refusal, call, on: session)
     }
 
     /// Old servers said so with 403.
@@ -65,6 +80,11 @@ struct FortanixDialect: Dialect {
     }
 
     func kind(of response: HTTPResponse, _ message: String) -> BackendError.Kind { .init(status: response.status) }
+
+    func cause(of response: HTTPResponse, _ message: String) -> BackendError.Cause? {
+        if response.status == 410 { return .operationEnded }
+        return response.status == 403 && KnownRefusal(message: message) == .approvalRequired ? .approvalRequired : nil
+    }
 }
 
 struct FortanixErrorBody: Codable { var message: String? }

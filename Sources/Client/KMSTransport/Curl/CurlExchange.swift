@@ -8,33 +8,21 @@ struct CurlExchange {
     let settings: CurlSettings
     let limits: Endpoints.Limits
 
-    /// Why there is no answer.
-    struct Failure: Error {
-        var error: TransportError
-        /// The connection had been kept from an earlier request and ended before one byte of the answer: most likely
-        /// the server had closed it while it was idle.
-        var isStaleConnection: Bool
-    }
-
     /// Inside `CurlScope`. Steps out of the fork gate while it waits.
     ///
     /// - Parameters:
     ///   - isFresh: use no connection of an earlier request.
     ///   - began: when, on the clock of `Deadline.now`.
-    func run(_ request: HTTPRequest, isFresh: Bool, since began: UInt64) throws(Failure) -> HTTPResponse {
+    func run(_ request: HTTPRequest, isFresh: Bool, since began: UInt64) throws(TransportError) -> HTTPResponse {
         if handle.hasUnreadResponse { discardResponse(since: began) }
         // Such a request is sent once: over a connection that has just answered, or else over a new one.
         let isSentOnce = !request.isRepeatable || !request.needsResponse
         let mustReuse = isSentOnce && !isFresh && handle.hasJustAnswered(now: Deadline.now)
         let leavesEarly = mustReuse && !request.needsResponse && !Gate.isTask
         handle.sockets.refusesNew = mustReuse
-        do throws(TransportError) {
-            try prepare(request, isFresh: isFresh || (!request.isRepeatable && !mustReuse), now: began)
-            // The transfer ends with the next request, however late that comes.
-            if leavesEarly { try handle.set(CURLOPT_TIMEOUT_MS, 0, &handle.timeout) }
-        } catch {
-            throw Failure(error: error, isStaleConnection: false)
-        }
+        try prepare(request, isFresh: isFresh || (!request.isRepeatable && !mustReuse), now: began)
+        // The transfer ends with the next request, however late that comes.
+        if leavesEarly { try handle.set(CURLOPT_TIMEOUT_MS, 0, &handle.timeout) }
         let code = withBody(of: request) { transfer(since: began, leavesEarly: leavesEarly) }
         handle.headers.forget()
         if handle.hasUnreadResponse { return HTTPResponse(status: 204, contentType: "", body: []) }
@@ -193,14 +181,15 @@ struct CurlExchange {
         strcmp(type, "application/json") == 0 ? "application/json" : String(cString: type)
     }
 
-    private func failure(_ code: CURLcode) -> Failure {
+    private func failure(_ code: CURLcode) -> TransportError {
         if handle.sockets.refusesNew, code == CURLE_COULDNT_CONNECT {
-            let error = TransportError(.interrupted, "\(settings.address): the connection ended without a response")
-            return Failure(error: error, isStaleConnection: true)
+            var error = TransportError(.interrupted, "\(settings.address): the connection ended without a response")
+            error.isStaleConnection = true
+            return error
         }
         let wasNeverSent = number(CURLINFO_REQUEST_SIZE) == 0 && !handle.sockets.refusesNew
         if wasNeverSent, let error = TransportError(openFiles: handle.sockets.openError, endpoint: settings.address) {
-            return Failure(error: error, isStaleConnection: false)
+            return error
         }
         let isAnswered = number(CURLINFO_HEADER_SIZE) > 0 || handle.receiver.count > 0
         var error = TransportError(
@@ -209,7 +198,8 @@ struct CurlExchange {
         error.wasNeverSent = wasNeverSent
         let isKept = number(CURLINFO_NUM_CONNECTS) == 0
         let isBroken = error.kind == .interrupted || error.kind == .connection
-        return Failure(error: error, isStaleConnection: isKept && isBroken && !isAnswered)
+        error.isStaleConnection = isKept && isBroken && !isAnswered
+        return error
     }
 
     private var peer: String? {

@@ -20,25 +20,21 @@ final class CurlNode: Sendable {
     func attempt(
         _ request: HTTPRequest, _ settings: CurlSettings, _ limits: Endpoints.Limits
     ) throws(TransportError) -> HTTPResponse {
-        do throws(CurlExchange.Failure) {
+        do throws(TransportError) {
             // Whatever stalls one connection may stall the others too.
             return try exchange(request, settings, limits, isFresh: limits.deadline.hedgeDelay > 0)
         } catch {
-            if error.error.wasNeverSent { for lookup in settings.lookups { lookup.noteFailedConnection() } }
-            let mayRepeat = request.isRepeatable || error.error.wasNeverSent
-            guard error.isStaleConnection, mayRepeat, !limits.deadline.isOver else { throw error.error }
+            if error.wasNeverSent { for lookup in settings.lookups { lookup.noteFailedConnection() } }
+            let mayRepeat = request.isRepeatable || error.wasNeverSent
+            guard error.isStaleConnection, mayRepeat, !limits.deadline.isOver else { throw error }
             settings.options.counters.count(.staleConnections)
         }
-        do throws(CurlExchange.Failure) {
-            return try exchange(request, settings, limits, isFresh: true)
-        } catch {
-            throw error.error
-        }
+        return try exchange(request, settings, limits, isFresh: true)
     }
 
     private func exchange(
         _ request: HTTPRequest, _ settings: CurlSettings, _ limits: Endpoints.Limits, isFresh: Bool
-    ) throws(CurlExchange.Failure) -> HTTPResponse {
+    ) throws(TransportError) -> HTTPResponse {
         guard Gate.isTask else {
             return try exchange(request, on: threadPool.take(), settings, limits, isFresh: isFresh) {
                 threadPool.put($0)
@@ -50,7 +46,7 @@ final class CurlNode: Sendable {
             idle = taskConnections.awaitBusy(before: limits.deadline) { [self] in openSpare(settings) }
         }
         return try taskConnections.track(isConnected: idle != nil && !needsNewConnection) {
-            () throws(CurlExchange.Failure) in
+            () throws(TransportError) in
             try exchange(request, on: idle, settings, limits, isFresh: isFresh, taskConnections.put)
         }
     }
@@ -59,13 +55,8 @@ final class CurlNode: Sendable {
     private func exchange(
         _ request: HTTPRequest, on idle: CurlHandle?, _ settings: CurlSettings, _ limits: Endpoints.Limits,
         isFresh: Bool, _ keep: (CurlHandle) -> Void
-    ) throws(CurlExchange.Failure) -> HTTPResponse {
-        let handle: CurlHandle
-        do throws(TransportError) {
-            if let idle { handle = idle } else { handle = try CurlHandle(settings) }
-        } catch {
-            throw CurlExchange.Failure(error: error, isStaleConnection: false)
-        }
+    ) throws(TransportError) -> HTTPResponse {
+        let handle = if let idle { idle } else { try CurlHandle(settings) }
         let response = try CurlExchange(handle: handle, settings: settings, limits: limits)
             .run(request, isFresh: isFresh, since: Deadline.now)
         keep(handle)

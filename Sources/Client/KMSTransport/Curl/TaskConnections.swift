@@ -40,7 +40,7 @@ final class TaskConnections: @unchecked Sendable {
     }
 
     /// Runs a request.
-    func track(isConnected: Bool, _ body: () throws(CurlExchange.Failure) -> HTTPResponse) throws(CurlExchange.Failure)
+    func track(isConnected: Bool, _ body: () throws(TransportError) -> HTTPResponse) throws(TransportError)
         -> HTTPResponse
     {
         guard isConnected else { return try body() }

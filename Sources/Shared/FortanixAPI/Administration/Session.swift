@@ -2,6 +2,10 @@ package import KMSModel
 
 /// Answer of POST /sys/v1/session/auth.
 package struct AuthResponse: Codable, Sendable {
+    /// kmsd's header `Connection` for an app's login. Every HTTP proxy removes or changes that header, so a client that
+    /// receives it unchanged is connected to kmsd itself.
+    package static var directConnection: String { "keep-alive, kmsd" }
+
     package var tokenType: String
     /// Idle time-out in seconds; each use of the token starts it again.
     package var expiresIn: Int

@@ -20,7 +20,8 @@ class Site:
         self.module = module
         self.directory = directory
         key = make_rsa_key(directory / "front.key")
-        self.context = FaultServer.certified(authority.issue(public_half(key), "traffic-front", "localhost"), key)
+        self.certificate = authority.issue(public_half(key), "traffic-front", "localhost")
+        self.context = FaultServer.certified(self.certificate, key)
         self.ca_file = authority.certificate
         kms.run_kmsctl("group", "create", GROUP)
         kms.run_kmsctl("app", "create", APP, "--group", f"{GROUP}=ALL")

@@ -19,17 +19,25 @@ def writer(request, host):
 
 
 @pytest.mark.parametrize("end", ["close", "reset"])
-def test_a_lost_response_creates_one_key(writer, server, end):
+def test_a_lost_response_creates_one_key(writer, server, site, end):
     label = os.urandom(6).hex()
     server.spoil(lambda exchange: (exchange.kms_answer(), getattr(exchange, end)()), CREATE, times=1)
     assert writer.find(label=label) == []
     with pytest.raises(ck.Refused, match="CKR_DEVICE_ERROR"):
         writer.generate(label=label)
-    assert server.count(CREATE) == 1
     assert "the object may exist" in writer.log()
     writer.logout()
     writer.login(pin=writer.pin)
+    assert sum(key["name"].startswith(label) for key in site.kms.json("key", "list")) == 1
     assert len(writer.find(label=label, kind=SECRET)) == 1
+
+
+def test_a_kms_that_was_not_reached_has_created_nothing(writer, server):
+    server.refuse()
+    with pytest.raises(ck.Refused, match="CKR_DEVICE_ERROR"):
+        writer.generate(label=os.urandom(6).hex())
+    assert "may exist" not in writer.log()
+    server.heal()
 
 
 def test_a_closed_connection_fails_no_write(writer, server):

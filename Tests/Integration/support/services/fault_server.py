@@ -127,7 +127,8 @@ class Handler(BaseHTTPRequestHandler):
             headers["Authorization"] = request.authorization
         self.upstream.request(request.method, request.path, body or None, headers)
         response = self.upstream.getresponse()
-        names = ("Content-Type", "Retry-After", "pkcs11-default-ids")
+        # With kmsd's own Connection header, clients take this server for kmsd.
+        names = ("Content-Type", "Retry-After", "pkcs11-default-ids", "Connection")
         kept = {name: response.headers[name] for name in names if name in response.headers}
         return Answer(response.status, kept, response.read())
 

@@ -32,7 +32,9 @@ struct SessionController {
         case .app(let login):
             let id = login.app.id
             let expiry = login.credential == login.app.credentialTag ? nil : login.app.previous?.until
-            return try answer(try await begin(login, context), .app(id), id, credentialExpiry: expiry)
+            var response = try answer(try await begin(login, context), .app(id), id, credentialExpiry: expiry)
+            if request.headers[.connection] == nil { response.headers[.connection] = AuthResponse.directConnection }
+            return response
         case .user(let login):
             return try answer(try await begin(login, context), .user(login.user.id), login.user.id, login)
         }
