@@ -3074,6 +3074,7 @@ components:
               app: { $ref: '#/components/schemas/Id' }
               user: { $ref: '#/components/schemas/Id' }
         description: { $ref: '#/components/schemas/Description' }
+        digest: { type: string, description: "For a signature, the hash's name and the digest in hexadecimal. A message that is sent whole is shown by its SHA-256" }
         expiry: { $ref: '#/components/schemas/Time' }
         started_at: { allOf: [ { $ref: '#/components/schemas/Time' } ], description: When the approved request was run; absent until then }
         delivered_once: { type: boolean, description: True if the result can be read only once; otherwise absent }

@@ -14,8 +14,11 @@ public enum CallClock {
         return try body()
     }
 
+    /// Whether the thread is inside a C_ function, unlike kmsctl's.
+    package static var isInCall: Bool { call_clock_began() != 0 }
+
     /// The KMS has done a part of a long call, which has as much time for the next one.
-    package static func restart() { if call_clock_began() != 0 { _ = call_clock_exchange(Deadline.now) } }
+    package static func restart() { if isInCall { _ = call_clock_exchange(Deadline.now) } }
 
     /// Runs a part of a call as if it had begun so many milliseconds ago.
     package static func run<Result>(spent milliseconds: Int, _ body: () -> Result) -> Result {

@@ -51,13 +51,21 @@ package enum Log {
     package static func info(_ message: @autoclosure () -> String) { write(.info, message) }
     package static func debug(_ message: @autoclosure () -> String) { write(.debug, message) }
 
+    /// A line for the person who waits for the program. It also goes to standard error, whatever the settings say.
+    package static func announce(_ level: Level, _ message: String) {
+        write(level) { message }
+        guard level.rawValue > Log.level.rawValue || LogSink.current?.writesStandardError == false else { return }
+        writeToStandardError(level, line(message))
+    }
+
     private static func write(_ level: Level, _ message: () -> String) {
         guard level.rawValue <= Log.level.rawValue else { return }
-        // Control characters of a server's message must not forge a log line.
-        let text = message().utf8.map { $0 < 0x20 || $0 == 0x7F ? 0x20 : $0 }
-        guard let sink = LogSink.current else { return writeToStandardError(level, text) }
-        sink.write(level, text)
+        guard let sink = LogSink.current else { return writeToStandardError(level, line(message())) }
+        sink.write(level, line(message()))
     }
+
+    /// Control characters of a server's message must not forge a log line.
+    private static func line(_ message: String) -> [UInt8] { message.utf8.map { $0 < 0x20 || $0 == 0x7F ? 0x20 : $0 } }
 
     /// One write(2) per line, so that lines of several processes do not mix. A full pipe loses the line, not the
     /// process.

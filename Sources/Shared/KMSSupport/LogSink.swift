@@ -5,7 +5,7 @@ internal import Glibc
 ///
 /// A line that a destination does not take is written to standard error instead; nothing waits, nothing is buffered.
 package final class LogSink: Sendable {
-    private let writesStandardError: Bool
+    let writesStandardError: Bool
     private let system: SystemLog?
     private let file: LogFile?
 

@@ -308,7 +308,8 @@ private let privateKey = TestIdentity.privateKey
         for name in Set(described.keys).union(known.keys) {
             #expect(described[name] == known[name], "\(name) in configuration.md")
         }
-        for key in ConfigurationKeys.vendor { #expect(page.contains("`\(key.name)`"), "\(key.name)") }
+        let differences = try installed("docs/recipes/vendor-clients.md")
+        for key in ConfigurationKeys.vendor { #expect(differences.contains("`\(key.name)`"), "\(key.name)") }
     }
 
     private func summary<Target>(_ key: ConfigurationKey<Target>) -> String {
@@ -340,8 +341,25 @@ private let privateKey = TestIdentity.privateKey
         #expect(missing?.description.contains("correct FORTANIX_PKCS11_CONFIG_PATH") == true)
     }
 
+    @Test(arguments: [
+        "[quorum_approval.wait_for_quorum_approval]\nenabled = true\nmax_wait_for_secs = 9",
+        "[quorum_approval]\nwait_for_quorum_approval = { enabled = true, max_wait_for_secs = 9 }",
+        "quorum_approval.wait_for_quorum_approval.enabled = true\n[[slot]]\n"
+            + "[slot.quorum_approval.wait_for_quorum_approval]\nmax_wait_for_secs = 9",
+    ])
+    func theFormsOfATable(text: String) throws {
+        let wait = try ConfigurationFolder().load(text).slots[0].approvalWait
+        #expect(wait.isEnabled && wait.maxSeconds == 9 && wait.pollSeconds == 5)
+        #expect(throws: ConfigurationError.self) { try ConfigurationFolder().load(text.replacing("_secs", with: "")) }
+    }
+
+    @Test(arguments: [("", DefaultUsages.reverse), ("exact_key_ops = true", .none), ("exact_key_ops = false", .all)])
+    func exactKeyOps(text: String, usages: DefaultUsages) throws {
+        #expect(try ConfigurationFolder().load(text).slots[0].defaultUsages == usages)
+    }
+
     @Test func warnings() throws {
-        let configuration = try ConfigurationFolder().load("h2_num_connections = 4\nexact_key_ops = true")
+        let configuration = try ConfigurationFolder().load("h2_num_connections = 4\nsigning_aes_key_as_hmac = true")
         #expect(configuration.warnings.count == 2)
         #expect(configuration.warnings[0].contains(":1: h2_num_connections has no effect"))
     }

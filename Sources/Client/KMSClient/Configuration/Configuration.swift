@@ -56,6 +56,10 @@ package struct Configuration: Sendable {
         /// Keeps the attributes and certificates that programs write.
         package var objectDirectory: String?
         package var listsAllKeyTypes: Bool = false
+        package var defaultUsages: DefaultUsages = .reverse
+        /// Whether the token accepts CKM_RSA_X9_31_KEY_PAIR_GEN, and generates an ordinary RSA key for it.
+        package var imitatesX931: Bool = false
+        package var approvalWait: ApprovalWait = ApprovalWait()
         /// Why the credential that the cloud's own tools use is unusable.
         var credentialFailure: String?
         var withheldCredential: WithheldCredential?

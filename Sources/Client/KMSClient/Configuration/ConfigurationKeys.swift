@@ -6,7 +6,7 @@ internal import KMSTransport
 package enum ConfigurationKeys {
     /// Keys that describe a slot: at the top level for the only slot, or as the default of every `[[slot]]`.
     package static var slot: [ConfigurationKey<Configuration.Slot>] {
-        token + connection + trust + client + BackendTable.settings
+        token + approvals + connection + trust + client + BackendTable.settings
     }
 
     private static var token: [ConfigurationKey<Configuration.Slot>] {
@@ -42,6 +42,26 @@ package enum ConfigurationKeys {
             ConfigurationKey("object_dir", .text(SlotRules.objectDirectory), standard: "none"),
             ConfigurationKey(
                 "list_all_key_types", .flag { slot, isOn, _ in slot.listsAllKeyTypes = isOn }, standard: "false"),
+            ConfigurationKey(
+                "exact_key_ops", .flag { slot, isOn, _ in slot.defaultUsages = isOn ? .none : .all }, standard: "none"),
+            ConfigurationKey(
+                "fake_rsa_x9_31_keygen_support", .flag { slot, isOn, _ in slot.imitatesX931 = isOn }, standard: "false"),
+        ]
+    }
+
+    private static var approvals: [ConfigurationKey<Configuration.Slot>] {
+        [
+            ConfigurationKey(
+                ApprovalWait.setting + ".enabled", .flag { slot, isOn, _ in slot.approvalWait.isEnabled = isOn },
+                standard: "false"),
+            ConfigurationKey(
+                ApprovalWait.setting + ".poll_interval_secs",
+                .number(1...3_600) { slot, seconds, _ in slot.approvalWait.pollSeconds = seconds }, standard: "5",
+                unit: "seconds"),
+            ConfigurationKey(
+                ApprovalWait.setting + ".max_wait_for_secs",
+                .number(1...2_592_000) { slot, seconds, _ in slot.approvalWait.maxSeconds = seconds }, standard: "600",
+                unit: "seconds"),
         ]
     }
 
@@ -137,11 +157,8 @@ package enum ConfigurationKeys {
     package static var vendor: [ConfigurationKey<Configuration.Slot>] {
         [
             ("h2_num_connections", "connections are opened as needed"),
-            ("quorum_approval", "an operation that needs approval is refused"),
-            ("fake_rsa_x9_31_keygen_support", "this module does not imitate X9.31"),
             ("signing_aes_key_as_hmac", "keys keep their type"),
-            ("exact_key_ops", "keys keep their operations"),
-            ("prevent_duplicate_opaque_objects", "objects keep their names"),
+            ("prevent_duplicate_opaque_objects", "each new data object is stored"),
             ("opaque_objects_are_not_certificates", "opaque objects are data"),
             // Of DSM Accelerator, which keeps keys on the client's machine.
             ("availability", "every key stays in the KMS"),

@@ -64,7 +64,7 @@ struct ConfigurationReader {
         _ table: ConfigurationDocument.Table, _ keys: [ConfigurationKey<Target>], tables: [String] = [], place: String
     ) throws(ConfigurationError) -> [String: ConfigurationEntry] {
         var entries: [String: ConfigurationEntry] = [:]
-        for entry in table.entries where !tables.contains(entry.key) {
+        for entry in Self.flattened(table.entries, keys.map(\.name)) where !tables.contains(entry.key) {
             guard let key = keys.first(where: { $0.name == entry.key }) else {
                 throw error(
                     entry.line,
@@ -82,6 +82,20 @@ struct ConfigurationReader {
             throw error(both.line, "api_endpoint and endpoints are mutually exclusive; keep one")
         }
         return entries
+    }
+
+    /// Replaces each table that holds known keys, such as `a` for `a.b`, by its entries under their dotted names.
+    private static func flattened(_ entries: [ConfigurationDocument.Entry], _ known: [String])
+        -> [ConfigurationDocument.Entry]
+    {
+        entries.flatMap { entry in
+            let prefix = entry.key + "."
+            guard case .table(var inner) = entry.value, known.contains(where: { $0.hasPrefix(prefix) }) else {
+                return [entry]
+            }
+            for index in inner.entries.indices { inner.entries[index].key = prefix + inner.entries[index].key }
+            return flattened(inner.entries, known)
+        }
     }
 
     private func error(_ line: Int, _ message: String) -> ConfigurationError {

@@ -3,7 +3,7 @@ internal import KMSConfiguration
 
 /// Reads the variables `KMS_PKCS11_SETTING`, which configure the first slot without a file.
 enum SettingVariables {
-    static func name(of setting: String) -> String { "KMS_PKCS11_" + setting.uppercased() }
+    static func name(of setting: String) -> String { "KMS_PKCS11_" + setting.uppercased().replacing(".", with: "_") }
 
     static func entries(_ variable: (String) -> String?) throws(ConfigurationError) -> [String: ConfigurationEntry] {
         var entries: [String: ConfigurationEntry] = [:]

@@ -40,7 +40,7 @@ enum Fortanix: BackendKind {
     static func principal(of credential: Secret) -> String? { (try? FortanixCredential(credential))?.encodedAppID }
 
     static func make(_ slot: Configuration.Slot, transport: any HTTPTransport) -> any Backend {
-        FortanixDSM(transport: transport, appID: slot[FortanixSettings.self].appID)
+        FortanixDSM(transport: transport, settings: slot)
     }
 
     /// Base64 of the nil UUID and ":invalid".

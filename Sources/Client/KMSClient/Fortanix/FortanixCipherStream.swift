@@ -75,7 +75,7 @@ final class FortanixCipherStream: CipherStream {
         case .decrypt: request.cipher = Data(part)
         }
         defer { request.plain?.wipe() }
-        var answer = try session.call(call, request, as: CipherUpdateResponse.self, deadline: deadline)
+        var answer = try send(call, request, deadline: deadline)
         let output = try takeOutput(of: &answer)
         guard let next = answer.state else {
             throw BackendError(.protocolViolation, "\(doing): the KMS response has no state")
@@ -97,9 +97,7 @@ final class FortanixCipherStream: CipherStream {
             try fields.check(tag: tag, doing: doing)
             request.tag = tag.isEmpty ? nil : Data(tag)
         }
-        var answer = try session.call(
-            KMSCall(path: path + "final", doing: doing), request, as: CipherUpdateResponse.self,
-            deadline: deadline)
+        var answer = try send(KMSCall(path: path + "final", doing: doing), request, deadline: deadline)
         var output = try takeOutput(of: &answer)
         defer { output.wipe() }
         let total = progress.withLock { progress in
@@ -110,6 +108,20 @@ final class FortanixCipherStream: CipherStream {
         try cipher.check(total.given, from: total.taken, direction, doing: doing)
         return Ciphertext(
             Array(output), tag: direction == .encrypt ? try fields.tag(answer.tag, doing: doing) : [])
+    }
+
+    private func send(_ call: KMSCall, _ request: some Encodable, deadline: Deadline) throws(BackendError)
+        -> CipherUpdateResponse
+    {
+        do throws(BackendError) {
+            return try session.call(call, request, deadline: deadline)
+        } catch var error {
+            if error.cause == .operationEnded {
+                error.message =
+                    "\(doing): the KMS has restarted, or the operation was idle for too long; start the \(doing) again"
+            }
+            throw error
+        }
     }
 
     private func currentState() throws(BackendError) -> Data {

@@ -10,9 +10,10 @@ package final class FortanixDSM: Backend {
     /// Of the app that logs in with a client certificate.
     private let appID: String?
 
-    package init(transport: any HTTPTransport, appID: String? = nil) {
-        session = KMSSession(FortanixDialect(), transport: transport)
-        self.appID = appID
+    package init(transport: any HTTPTransport, settings: Configuration.Slot = Configuration.Slot()) {
+        let approvals = FortanixApprovals(settings.approvalWait, timeoutMilliseconds: settings.deadlineMilliseconds)
+        session = KMSSession(FortanixDialect(approvals: approvals), transport: transport)
+        appID = settings[FortanixSettings.self].appID
     }
 
     package var capabilities: Capabilities {

@@ -33,6 +33,7 @@ extension KeyDescription {
         chainNotes = sobject.customMetadata?[ChainMetadata.notes]
         startSeconds = sobject.activationDate?.seconds
         endSeconds = sobject.deactivationDate?.seconds
+        creationTime = sobject.createdAt?.rfc3339
         hasFinalState = state == .deactivated || state == .compromised
         predecessor = sobject.links?.replaced.map { KeyID($0) }
     }

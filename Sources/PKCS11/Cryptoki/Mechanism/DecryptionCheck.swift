@@ -63,7 +63,7 @@ extension Object {
     }
 
     fileprivate static var usageAdvice: String {
-        "use a key with the operation DECRYPT, which `kmsctl key update NAME --add-operations DECRYPT` adds"
+        "use a key with the operation DECRYPT, which `kmsctl key update NAME --add-operations DECRYPT` adds, except with DSM"
     }
 
     fileprivate func logRefusedEncryption(_ advice: String) {

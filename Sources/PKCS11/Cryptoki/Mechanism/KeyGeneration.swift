@@ -19,8 +19,11 @@ enum KeyGeneration: MechanismFamily {
             }
     }
 
-    private static func pair(_ type: KeyPairType) -> Mechanism {
-        var row = Mechanism(type.generator, [type.keyType], type.sizes, type.unit)
+    /// The ordinary generation of RSA keys, under the name on which some programs insist.
+    static var x931: Mechanism { pair(.of(.rsa), as: CKM_RSA_X9_31_KEY_PAIR_GEN) }
+
+    private static func pair(_ type: KeyPairType, as mechanism: CK_MECHANISM_TYPE? = nil) -> Mechanism {
+        var row = Mechanism(mechanism ?? type.generator, [type.keyType], type.sizes, type.unit)
         row.traits = type.traits
         let make: Mechanism.MakeKey = { _, draft throws(CKError) in
             let kind = try type.parts.kind(draft)

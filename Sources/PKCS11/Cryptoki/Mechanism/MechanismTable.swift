@@ -26,8 +26,9 @@ package struct MechanismTable: Sendable {
     package let rows: [Mechanism]
     private let table: [CK_MECHANISM_TYPE: Row]
 
-    package init(_ capabilities: Capabilities) {
-        rows = MechanismTable.families.flatMap { $0.mechanisms }.compactMap { $0.restricted(to: capabilities) }
+    package init(_ capabilities: Capabilities, imitatesX931: Bool = false) {
+        let all = MechanismTable.families.flatMap { $0.mechanisms } + (imitatesX931 ? [KeyGeneration.x931] : [])
+        rows = all.compactMap { $0.restricted(to: capabilities) }
         table = Dictionary(rows.map { ($0.type, Row($0)) }) { first, _ in first }
     }
 

@@ -41,22 +41,27 @@ extension Token {
     {
         // The key may be gone or changed: let the next search ask.
         if error.kind == .notFound { invalidateObjects() }
-        let usual = error.kind == .forbidden ? "Check the key's state and the credential's permissions or policy." : nil
+        let usual =
+            switch (error.kind, purpose) {
+            case (.forbidden, _): "Check the key's state and the credential's permissions or policy."
+            case (.invalid, .operation(CKR_ENCRYPTED_DATA_INVALID)), (.invalid, .operation(CKR_WRAPPED_KEY_INVALID)):
+                "Check that the data is intact, and was encrypted with this key and these parameters."
+            default: String?.none
+            }
         var line = "\(what): \(error.message)"
         if !error.isOutage {
             line += Refusal.suffix(mechanism, error.remedy ?? usual)
-        } else if case .creation = purpose {
+        } else if case .creation = purpose, error.delivery != .notSent {
             line += ". If the request has reached the KMS, the object may exist. List the objects before you try again."
         }
         switch (error.kind, purpose) {
         case (.cancelled, _): break
         // A C_Logout of another thread is the host's own doing.
         case (.unauthenticated, _) where !login.isLoggedIn: Log.info(line)
-        // So is a signature or ciphertext that somebody made up. Why an object cannot be as the host wants it, the log
-        // alone can tell.
-        case (.invalid, .operation): Log.info(line)
+        // A peer can send bad ciphertexts at will.
+        case (.invalid, .operation): if usual == nil { Log.info(line) } else { notices.probe(line) }
         default:
-            Log.error(line)
+            if error.cause == .notApproved { Log.announce(.error, line) } else { Log.error(line) }
             return CKError(error, purpose).logged
         }
         return CKError(error, purpose)

@@ -26,6 +26,7 @@ extension CKError {
     /// The return value for what went wrong at the KMS. C_Login maps `unauthenticated` itself.
     init(_ error: BackendError, _ purpose: Purpose = .operation(invalid: CKR_DATA_INVALID)) {
         switch (error.kind, purpose) {
+        case (_, .signature) where error.cause == .notApproved: self.init(CKR_FUNCTION_REJECTED)
         case (_, .signature): self.init(error, .operation(invalid: CKR_DATA_INVALID))
         case (.unauthenticated, _): self.init(CKR_USER_NOT_LOGGED_IN)
         case (.forbidden, .operation): self.init(CKR_KEY_FUNCTION_NOT_PERMITTED)

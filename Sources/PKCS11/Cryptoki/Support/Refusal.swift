@@ -37,7 +37,7 @@ struct Refusal {
         case CKR_KEY_FUNCTION_NOT_PERMITTED:
             (
                 "the KMS does not permit this key, or this version of it, to \(kind.rawValue)",
-                "`kmsctl key show` lists a version's operations, and `kmsctl key update` adds one."
+                "`kmsctl key show` lists a version's operations, and `kmsctl key update` adds one, except with DSM."
             )
         case CKR_KEY_TYPE_INCONSISTENT, CKR_WRAPPING_KEY_TYPE_INCONSISTENT, CKR_UNWRAPPING_KEY_TYPE_INCONSISTENT:
             ("the mechanism is for another type of key", other)

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 internal import FoundationEssentials
+internal import KMSModel
 
 /// What kmsd and kmsctl need to know about the body of an approval request.
 package enum ApprovalBody {
@@ -33,6 +34,23 @@ package enum ApprovalBody {
             return .object(fields)
         case .null, .flag, .integer, .number, .text: return value
         }
+    }
+
+    /// What a signature would cover, such as `SHA256 9f86…`; nil for another operation.
+    ///
+    /// - Parameter sha256: hashes the message of a request that has no digest, as for EdDSA.
+    package static func digest(
+        of operation: String, _ body: JSONValue?, sha256: ([UInt8]) -> [UInt8]? = { _ in nil }
+    ) -> String? {
+        guard operation.hasPrefix("/crypto/"), operation.prefix(while: { $0 != "?" }).hasSuffix("/sign"),
+            let request = try? JSONDecoder().decode(SignRequest.self, from: JSONEncoder().encode(body))
+        else { return nil }
+        func text(_ name: String, _ bytes: some Sequence<UInt8>) -> String {
+            name + " " + bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+        }
+        // No hash is longer, and the KMS refuses such a request when it runs.
+        if let hash = request.hash { return text(request.hashAlg?.rawValue ?? "digest", hash.prefix(64)) }
+        return request.data.flatMap { sha256(Array($0)) }.map { text("SHA256", $0) }
     }
 
     /// The policy that a body would set or remove.

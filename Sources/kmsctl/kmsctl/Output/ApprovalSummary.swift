@@ -16,6 +16,8 @@ struct ApprovalSummary {
         return parts.isEmpty ? nil : parts.joined(separator: ", ")
     }
 
+    var digest: String? { view.digest ?? ApprovalBody.digest(of: view.operation, view.body) }
+
     /// A line for each change of a PATCH.
     var changes: [String] {
         guard view.method == "PATCH", case .object(let fields)? = view.body else { return [] }
@@ -28,7 +30,7 @@ struct ApprovalSummary {
 
     /// The subjects and changes, cut to fit into a table.
     var brief: String? {
-        let line = ([subjects].compactMap { $0 } + changes).joined(separator: "; ")
+        let line = ([subjects, digest].compactMap { $0 } + changes).joined(separator: "; ")
         return line.isEmpty ? nil : line.count > 200 ? String(line.prefix(200)) + "… (see `approval show`)" : line
     }
 

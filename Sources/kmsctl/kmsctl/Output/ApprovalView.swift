@@ -22,6 +22,7 @@ struct ApprovalView: Codable {
     var expiry: Time
     // Only kmsd has these, and only reviewers get the last two.
     var requester_name: String?
+    var digest: String?
     var started_at: Time?
     var delivered_once: Bool?
     var approvers_with_assigned_password: [String]?
@@ -60,6 +61,7 @@ struct ApprovalView: Codable {
             ("Status", status),
             ("Request", request),
             ("Concerns", summary.subjects),
+            ("Digest", summary.digest),
         ]
         let changes: [(String, String?)] = summary.changes.map { ("Change", $0) }
         let rest: [(String, String?)] = [

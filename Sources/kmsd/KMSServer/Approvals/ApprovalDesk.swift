@@ -64,7 +64,7 @@ struct ApprovalDesk: Sendable {
         let path = record.operation.prefix { $0 != "?" }
         let subject = [part, "\(record.method) \(path)"].compactMap { $0 }.joined(separator: " ")
         return AuditEvent(
-            .administrative, verb.message(by: principal, subject), by: principal, context
+            .administrative, verb.message(by: principal, subject, detail: record.digest), by: principal, context
         ).about(.approvalRequest, record.id, named: nil, groups: record.groups)
     }
 }

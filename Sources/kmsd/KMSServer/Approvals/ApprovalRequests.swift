@@ -29,6 +29,7 @@ struct ApprovalResponse: Encodable, Sendable {
     var reviewers: [Creator]
     var subjects: [ApprovalRecord.Subject]
     var description: String?
+    var digest: String?
     var expiry: Timestamp
     /// When the approved request was run; nil: it was not.
     var startedAt: Timestamp?
@@ -46,7 +47,7 @@ struct ApprovalResponse: Encodable, Sendable {
         case requesterName = "requester_name"
         case createdAt = "created_at"
         case acctID = "acct_id"
-        case operation, method, body, approvers, denier, status, reviewers, subjects, description, expiry
+        case operation, method, body, approvers, denier, status, reviewers, subjects, description, digest, expiry
         case startedAt = "started_at"
         case deliveredOnce = "delivered_once"
         case approversWithAssignedPassword = "approvers_with_assigned_password"
@@ -67,6 +68,7 @@ struct ApprovalResponse: Encodable, Sendable {
         self.reviewers = reviewers
         subjects = record.subjects
         description = record.description
+        digest = record.digest
         expiry = record.expiry
     }
 }

@@ -40,6 +40,8 @@ package struct ApprovalRecord: Codable, Sendable {
     /// Path and query.
     package var operation: String
     package var description: String?
+    /// What a signature would cover, as `ApprovalBody.digest` writes it.
+    package var digest: String?
     package var subjects: [Subject]
     /// Those with a policy, whose approvers decide.
     package var groups: [String]
@@ -77,10 +79,12 @@ package enum ApprovalStore {
 
     /// - Throws: `KMSError` 409 when the requester has too many open ones.
     package static func insert(_ record: ApprovalRecord, sealedBody: [UInt8]?, in db: Database) throws {
+        // One that has run needed its approvers, so a requester cannot multiply those.
         let count = try Int.fetchOne(
-            db, sql: "SELECT count(*) FROM approval_request WHERE requester = ?", arguments: [record.requester.id])
+            db, sql: "SELECT count(*) FROM approval_request WHERE requester = ? AND started_at IS NULL",
+            arguments: [record.requester.id])
         guard count ?? 0 < most else {
-            throw KMSError.conflict("You already have \(most) approval requests; delete those that are done")
+            throw KMSError.conflict("You already have \(most) approval requests that have not run; delete some")
         }
         try db.execute(
             sql: """

@@ -1,22 +1,31 @@
 """The examples of code-signing.md create signatures that another program accepts, unless the data was changed."""
 
 import re
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
 import pytest
-from build_machine import PAGE, commands, with_backend, with_kmsd
+from build_machine import PAGE, PROJECT, commands, with_backend, with_kmsd
 from cryptography import x509
 from signature_verifiers import MODULE_MAGIC, Verifier, split_git_object
 
 from pages import blocks, examples
-from processes import run
+from processes import run, wait_until
 
 pytestmark = pytest.mark.slow
 
 # The other backends, each with the `make_key` kind of an RSA key that signs with PKCS#1 v1.5 and SHA-256.
 BACKENDS = {"aws": "rsa", "azure": "rsa", "google": "rsa-pkcs1", "openbao": "rsa"}
 OPENPGP_SHA256 = b"8"
+ENROLLMENT = """
+    umask 077; echo 'chosen by an administrator' > first; echo 'chosen by its own user' > own
+    kmsctl user create {email} --password-file first
+    export KMSCTL_SESSION={session}
+    kmsctl login --user {email} --password-file first \\
+        --endpoint https://kms.example.com:8443 --ca-file /etc/kms-pkcs11/ca.pem
+    kmsctl password --current-password-file first --password-file own
+"""
 
 
 @pytest.fixture(scope="module", params=["kmsd", *BACKENDS])
@@ -117,8 +126,29 @@ def test_ssh_agent_rejects_an_empty_pin(build):
     assert "agent refused operation" in build.shell(f"{start}\n! {add}", SSH_ASKPASS="true")
 
 
+def test_two_people_approve_a_release(binaries, tmp_path):
+    policy, settings, vote = (block.text for block in examples(PAGE, "Require two approvals"))
+    with with_kmsd(binaries, tmp_path) as build, ThreadPoolExecutor(1) as pool:
+        administrator = partial(build.reader.shell, folder=PROJECT)
+        sessions = {f"{name}@example.com": f"/root/{name}.json" for name in ("alice", "bob")}
+        for email, session in sessions.items():
+            administrator(ENROLLMENT.format(email=email, session=session))
+        administrator(policy + settings)
+        signing = pool.submit(build.run_section, "Windows programs")
+        pending = partial(administrator, "kmsctl approval list --status pending", KMSCTL_SESSION=session)
+        (request,) = wait_until(lambda: set(re.findall(r"[0-9a-f-]{36}", pending())), "the request", interval=0.5)
+        for session in sessions.values():
+            assert not signing.done()
+            shown = administrator(vote.replace("ID", request), KMSCTL_SESSION=session)
+        digest = re.search(r"Digest:? +(SHA256 \w{64})", shown)[1]
+        assert digest in signing.result() and '"release"' in shown and re.search(r"Asked by:? +build", shown)
+        assert_signed(
+            Verifier(tmp_path, build.ca.certificate, build.certificate).sbverify, build.read("app-signed.exe")
+        )
+
+
 def test_every_block_is_run():
     sources = "".join(file.read_text() for file in Path(__file__).parent.glob("*.py"))
     assert blocks(PAGE) == examples(PAGE)
-    sections = set(re.findall(r'(?:commands|run_section)\("([^"]+)"\)', sources))
+    sections = set(re.findall(r'(?:commands\(|run_section\(|examples\(PAGE, )"([^"]+)"\)', sources))
     assert sections == {block.section for block in blocks(PAGE)}

@@ -4,6 +4,7 @@ from functools import partial
 
 import pytest
 
+from clients.quorum import Quorum
 from clients.tls_client import connect, get, handshakes, visit
 from kms import P256_KEY, RSA_KEY
 from services.custom_nginx import PAGE
@@ -26,3 +27,14 @@ def test_open_connections_and_key_files_work_while_the_kms_hangs(nginx, distant,
         assert [one.error for one in handshakes(10, nginx.file_port, contexts)] == [None] * 10
         assert not any(client.done() for client in waiting)
     assert [client.result().error for client in waiting] == [None] * 8
+
+
+def test_a_paused_handshake_never_waits_for_an_approval(nginx, kms, contexts):
+    """It is the last test of this file, because the policy stays."""
+    nginx.configure_kms(**{"quorum_approval.wait_for_quorum_approval.enabled": True})
+    nginx.serve(nginx.site())
+    people = Quorum(kms)
+    people.guard(kms.api_key)
+    assert visit(nginx.port, contexts[0]).error
+    nginx.wait_for_log("A handshake never waits for an approval")
+    assert not people.pending()

@@ -26,6 +26,7 @@ import { user as me } from "../session.js";
  * @property {string} operation
  * @property {unknown} [body]
  * @property {string} [description]
+ * @property {string} [digest]  what a signature would cover
  * @property {"PENDING" | "APPROVED" | "DENIED" | "FAILED"} status
  * @property {string} [started_at]  when it was run
  * @property {Actor[]} approvers    who have agreed
@@ -137,6 +138,7 @@ function card(request, known, reload) {
     h("header", {}, h("h2", { id: `about-${id}` }, isMine ? "You ask" : h("span", {}, name(nameOf(known.names, requester)), " asks"),
       ` to ${words}`, ...subjects), state(request)),
     description && h("blockquote", {}, description),
+    request.digest && h("p", {}, "Compare this digest with the requester's: ", h("code", {}, request.digest)),
     isOpen && effect && h("p", {}, effect),
     isMine && request.delivered_once && h("p", {}, isOpen ? "The response contains a secret, and will be shown only once."
       : "The response was shown once, and was not kept. To read it again, request a new approval."),

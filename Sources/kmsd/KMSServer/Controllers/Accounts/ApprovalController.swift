@@ -75,10 +75,13 @@ struct ApprovalController {
                 throw KMSError.badRequest(
                     "No object that you can see in this request needs an approval; send the request directly")
             }
-            let record = ApprovalRecord(
+            var record = ApprovalRecord(
                 id: id, acctID: principal.acctID, requester: principal.creator, method: method.rawValue,
                 operation: draft.operation, description: description,
                 subjects: subjects.subjects.sorted { $0.id ?? "" < $1.id ?? "" }, groups: groups, createdAt: .now)
+            record.digest = ApprovalBody.digest(of: draft.operation, draft.body) {
+                try? core.engine.digest(Data($0), .sha256)
+            }
             try ApprovalStore.insert(record, sealedBody: sealed, in: db)
             let review = try ApprovalReview(record, in: db)
             let verb =
