@@ -21,7 +21,7 @@ struct NamingTests {
         #expect(names.last?.hasPrefix("k ") == true && names.last?.count == 18)
         #expect(rig.backend.keys.map { $0.attributes["label"] } == [nil, Array("k".utf8)])
         #expect(try labels(rig) == ["k", "k"])
-        #expect(Set(try rig.find(TestAttribute(CKA_LABEL, "k"))) == [first, second])
+        #expect(try rig.find(TestAttribute(CKA_LABEL, "k")) == [first])
     }
 
     @Test(

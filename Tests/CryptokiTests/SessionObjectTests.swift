@@ -183,8 +183,8 @@ struct SessionObjectTests {
 
     @Test("What a view has lost, a copy of it does not get back")
     func copyOfView() throws {
-        let rig = try Rig()
         for isToken in [true, false] {
+            let rig = try Rig()
             let key = try rig.aes(token: isToken, [TestAttribute(CKA_EXTRACTABLE, true)])
             let view = try rig.copy(
                 key, TestAttribute(CKA_TOKEN, false), TestAttribute(CKA_EXTRACTABLE, false),

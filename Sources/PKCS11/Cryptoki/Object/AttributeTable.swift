@@ -24,16 +24,23 @@ package struct AttributeTable {
         package var storedName: String?
     }
 
-    package static func row(_ type: CK_ATTRIBUTE_TYPE) -> Row? { rows.first { $0.type == type } }
+    package static func row(_ type: CK_ATTRIBUTE_TYPE) -> Row? { first { $0.type == type } }
 
     static func name(of type: CK_ATTRIBUTE_TYPE) -> String {
         row(type)?.name.description ?? "attribute 0x" + String(type, radix: 16)
     }
 
-    static func row(stored name: String) -> Row? { rows.first { $0.storedName == name } }
+    static func row(stored name: String) -> Row? { first { $0.storedName == name } }
 
-    package static var rows: [Row] {
-        flags + numbers + [
+    package static var rows: [Row] { flags + numbers + values }
+
+    /// Searches without joining the lists, which would allocate.
+    private static func first(where test: (Row) -> Bool) -> Row? {
+        values.first(where: test) ?? flags.first(where: test) ?? numbers.first(where: test)
+    }
+
+    private static var values: [Row] {
+        [
             Row(type: CKA_LABEL, name: "CKA_LABEL", kind: .bytes, storedName: "label"),
             Row(type: CKA_ID, name: "CKA_ID", kind: .bytes, storedName: "id"),
             Row(type: CKA_SUBJECT, name: "CKA_SUBJECT", kind: .bytes, storedName: "subject"),

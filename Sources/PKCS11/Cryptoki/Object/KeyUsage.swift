@@ -1,5 +1,6 @@
 internal import CPKCS11
 internal import KMSBackend
+internal import KMSClient
 internal import KMSModel
 
 /// How the usage flags of PKCS#11 and the `key_ops` of a KMS stand for each other.
@@ -28,6 +29,11 @@ enum KeyUsage {
         }
     }
 
+    static func reverse(of usage: CK_ATTRIBUTE_TYPE) -> CK_ATTRIBUTE_TYPE? {
+        let pairs = [[CKA_ENCRYPT, CKA_DECRYPT], [CKA_SIGN, CKA_VERIFY], [CKA_WRAP, CKA_UNWRAP]]
+        return pairs.first { $0.contains(usage) }?.first { $0 != usage }
+    }
+
     private static func secretRows(_ keyType: CK_KEY_TYPE) -> [Row] {
         let mac = [
             Row(attribute: CKA_SIGN, operation: .macGenerate, isDefault: true),
@@ -49,11 +55,21 @@ enum KeyUsage {
 }
 
 extension ObjectDraft {
-    /// Each usage of the key's type, and whether the key gets it. A template that asks for a usage gets no other.
+    /// Each usage of the key's type, and whether the key gets it.
     var usages: [(row: KeyUsage.Row, isWanted: Bool)] {
         let rows = subtype.map { KeyUsage.rows(objectClass, $0) } ?? []
         let isSpecific = rows.contains { flag($0.attribute) == true }
-        return rows.map { ($0, flag($0.attribute) ?? ($0.isDefault && !isSpecific)) }
+        return rows.map { ($0, flag($0.attribute) ?? (isSpecific ? isImplied($0) : $0.isDefault)) }
+    }
+
+    /// Whether a key whose template asks for other usages gets this one too.
+    private func isImplied(_ row: KeyUsage.Row) -> Bool {
+        switch defaultUsages {
+        case .none: false
+        case .all: row.isDefault
+        // NSS asks only for CKA_ENCRYPT and CKA_SIGN, and then decrypts.
+        case .reverse: objectClass == CKO_SECRET_KEY && KeyUsage.reverse(of: row.attribute).flatMap(flag) == true
+        }
     }
 
     /// If only the other half of a pair asks for usages, this half gets their counterparts.

@@ -20,6 +20,8 @@ package final class Object: Sendable {
     let hasStoredID: Bool
     /// Whether CKA_LABEL is another one than the name at the KMS.
     let hasOwnLabel: Bool
+    /// As `KeyDescription.creationTime`.
+    let creationTime: String?
     /// Of what the KMS said of it: as long as that is the same, so is the object.
     let fingerprint: Int
     package let isPrivate: Bool
@@ -30,7 +32,8 @@ package final class Object: Sendable {
 
     init(
         handle: CK_OBJECT_HANDLE, keyID: KeyID, objectClass: CK_OBJECT_CLASS, attributes: AttributeSet, key: KeyFacts?,
-        session: CK_SESSION_HANDLE?, hasStoredID: Bool, hasOwnLabel: Bool, isRestricted: Bool, fingerprint: Int
+        session: CK_SESSION_HANDLE?, hasStoredID: Bool, hasOwnLabel: Bool, isRestricted: Bool, creationTime: String?,
+        fingerprint: Int
     ) {
         self.handle = handle
         self.keyID = keyID
@@ -40,6 +43,7 @@ package final class Object: Sendable {
         self.session = session
         self.hasStoredID = hasStoredID
         self.hasOwnLabel = hasOwnLabel
+        self.creationTime = creationTime
         self.fingerprint = fingerprint
         isPrivate = attributes.flag(CKA_PRIVATE)
         alwaysAuthenticates = attributes.flag(CKA_ALWAYS_AUTHENTICATE)
@@ -65,6 +69,8 @@ package final class Object: Sendable {
 
     package var isToken: Bool { session == nil }
 
+    var isPrivateOrSecretKey: Bool { objectClass == CKO_PRIVATE_KEY || objectClass == CKO_SECRET_KEY }
+
     package var label: String { attributes.value(CKA_LABEL).map { String(decoding: $0, as: UTF8.self) } ?? "" }
 
     /// The name in the log. A program can create a key without a label.
@@ -78,7 +84,7 @@ package final class Object: Sendable {
             handle: handle, keyID: keyID, objectClass: objectClass, attributes: attributes, key: key ?? self.key,
             session: session,
             hasStoredID: hasStoredID, hasOwnLabel: hasOwnLabel, isRestricted: allowedMechanisms != nil,
-            fingerprint: fingerprint)
+            creationTime: creationTime, fingerprint: fingerprint)
     }
 
     func hasID(_ id: [UInt8]) -> Bool { attributes.matches(CKA_ID, id) }
@@ -138,9 +144,11 @@ package struct ObjectSource {
         let attributes = withStoredValues(attributes, prefix: prefix)
         return Object(
             handle: try handle(objectClass), keyID: description.id, objectClass: objectClass, attributes: attributes,
-            key: key, session: session, hasStoredID: description.attributes[prefix + "id"] != nil,
+            key: key, session: session,
+            hasStoredID: description.attributes["id"].map { attributes.matches(CKA_ID, $0) } ?? false,
             hasOwnLabel: description.attributes["label"].map { $0 != Array(description.name.utf8) } ?? false,
-            isRestricted: description.attributes[prefix + "allowed-mechanisms"] != nil, fingerprint: fingerprint)
+            isRestricted: description.attributes[prefix + "allowed-mechanisms"] != nil,
+            creationTime: description.creationTime, fingerprint: fingerprint)
     }
 
     func withStoredValues(_ attributes: AttributeSet, prefix: String) -> AttributeSet {

@@ -31,6 +31,8 @@ struct ObjectDirectory: Sendable {
 
     var count: Int { objects.count }
 
+    func hasIndex(for template: Template) -> Bool { objects.hasIndex(for: template) }
+
     mutating func matching(_ template: Template) -> [Object] { objects.matching(template) }
 
     /// Whether a search for this label or ID finds an object.

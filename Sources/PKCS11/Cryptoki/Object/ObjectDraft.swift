@@ -1,4 +1,5 @@
 package import CPKCS11
+internal import KMSClient
 
 /// A template that has passed the standard's rules for what it is meant to make (section 4.1.1): every attribute is one
 /// that the object has, may be given, and has the right form; none that is needed is missing.
@@ -9,6 +10,7 @@ package struct ObjectDraft: Sendable {
     /// Key type or certificate type; nil for data.
     package let subtype: CK_ULONG?
     package let origin: Origin
+    var defaultUsages: DefaultUsages = .reverse
     private var values: [CK_ATTRIBUTE_TYPE: [UInt8]] = [:]
 
     /// - Parameters:
@@ -40,7 +42,9 @@ package struct ObjectDraft: Sendable {
         default: self.subtype = nil
         }
         guard let rules = AttributeRules.rules(self.objectClass, self.subtype) else {
-            throw CKError(CKR_ATTRIBUTE_VALUE_INVALID, "this token has no objects of this class and type")
+            let error = CKError(CKR_ATTRIBUTE_VALUE_INVALID, "this token has no objects of this class and type")
+            // NSS offers its trust records to the token, and then keeps them itself.
+            throw self.objectClass >= CKO_VENDOR_DEFINED || self.objectClass == CKO_TRUST ? error.logged : error
         }
         for (type, value) in values { try ObjectDraft.check(type, value, rules, origin) }
         for rule in rules where values[rule.type] == nil && isNeeded(rule) {

@@ -95,8 +95,21 @@ final class ObjectStore: Sendable {
 
     /// Makes sure that what is known can be searched and one more object added to it.
     ///
+    /// - Parameter search: needs no room if an index has its few results.
     /// - Throws: CKR_HOST_MEMORY.
-    func requireRoom() throws(CKError) { try HostMemory.require(64 * directory.withLock { $0.count }) }
+    func requireRoom(for search: Template? = nil) throws(CKError) {
+        try HostMemory.require(64 * directory.withLock { search.map($0.hasIndex) == true ? 0 : $0.count })
+    }
+
+    /// The private and secret keys with this ID. It always asks the KMS, because another process may just have made one.
+    func keys(withID id: [UInt8], login: Login) throws(BackendError) -> [Object] {
+        let scope = SearchScope(Template([CKA_CLASS: CKO_PRIVATE_KEY.bytes, CKA_ID: id]))
+        let flight = Flight(
+            scope: keys.canNarrow(to: scope.query) ? scope : .everything, epoch: directory.withLock { $0.epoch },
+            unlisted: nil)
+        try login.renewing(deadline) { () throws(BackendError) in try fetch(flight) }
+        return matching(Template([CKA_ID: id])).filter(\.isPrivateOrSecretKey)
+    }
 
     /// The host has what it searched for. While it goes on like this, what is known is good enough.
     func noteSearch(_ scope: SearchScope) { directory.withLock { $0.noteSearch(scope, now: now()) } }

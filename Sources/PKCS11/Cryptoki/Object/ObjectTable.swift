@@ -46,6 +46,12 @@ struct ObjectTable: Sendable {
 
     mutating func faces(of key: KeyID) -> [Object] { candidates(.key, key.hashValue).filter { $0.keyID == key } }
 
+    /// Whether the template has an ID or a label that an existing index finds.
+    func hasIndex(for template: Template) -> Bool {
+        guard let type = Self.indexedTypes.first(where: { template.value($0) != nil }) else { return false }
+        return [CKA_ID, CKA_LABEL].contains(type) && template.value(type) != [] && indexes[.attribute(type)] != nil
+    }
+
     mutating func matching(_ template: Template) -> [Object] {
         var best: (column: Column, hash: Int, count: Int)?
         for type in Self.indexedTypes where best?.count ?? .max > 8 {

@@ -29,6 +29,9 @@ extension Token {
                     attributes: AttributeChange.apply(template, to: object)))
             return
         }
+        if object.isPrivateOrSecretKey, let id = template.value(CKA_ID), !object.hasID(id) {
+            try requireFreeID(id, for: object)
+        }
         var description = try perform("C_SetAttributeValue on \"\(object.title)\"", .management, on: object.keyID) {
             (backend, deadline) throws(BackendError) in
             var description = try backend.describe(object.keyID, deadline: deadline)
@@ -86,6 +89,7 @@ extension Token {
             (backend, deadline) throws(BackendError) in
             try destroy(object, backend, deadline)
         }
+        sharedNames.noteDestruction(of: object)
     }
 
     private func destroy(
@@ -115,7 +119,8 @@ extension Token {
             // From now on the public key is the whole object, so what is kept for it becomes what is kept.
             var changes = KeyChanges(to: description)
             changes.attributes = KeyPairObjects.publicAttributes(description.attributes)
-            refresh(try backend.update(key, changes, deadline: deadline))
+            // The deletion may have waited for an approval.
+            refresh(try backend.update(key, changes, deadline: self.deadline()))
         default:
             try backend.delete(key, deadline: deadline)
             let other = try? ObjectSource(slotID: slotID, description: description, context: context).handle(
@@ -147,6 +152,7 @@ extension Token {
             throw CKError(CKR_USER_NOT_LOGGED_IN)
         }
         guard isToken else { return try view(of: object, changed, owner).handle }
+        if object.isPrivateOrSecretKey { try requireFreeID(changed.value(CKA_ID), for: object) }
         var specification = try copySpecification(object, template)
         let label = changed.value(CKA_LABEL) ?? []
         specification.attributes["label"] = nil
@@ -173,6 +179,10 @@ extension Token {
         var copy = try describe(object)
         let original = ObjectFactory.objects(ObjectSource(slotID: slotID, description: copy, context: context))
             .first { $0.objectClass == object.objectClass }
+        // This is a session copy of a private key that was destroyed since.
+        guard object.objectClass != CKO_PRIVATE_KEY || !copy.isPublicOnly else {
+            throw CKError(CKR_OBJECT_HANDLE_INVALID)
+        }
         if let original {
             AttributeChange.apply(Template(changesOf: object, since: original), of: object, to: &copy)
         }

@@ -69,8 +69,13 @@ extension Token {
         var draft = try ObjectDraft(
             standard, origin, class: objectClass, subtype: subtype, isPublicSession: !isLoggedIn)
         draft[AlgorithmChoice.attribute] = template.value(AlgorithmChoice.attribute)
+        draft.defaultUsages = defaultUsages
         guard !draft.isToken || owner.isReadWrite else { throw CKError(CKR_SESSION_READ_ONLY) }
-        guard isLoggedIn || !(draft.isToken || draft.isPrivate) else { throw CKError(CKR_USER_NOT_LOGGED_IN) }
+        guard isLoggedIn || !(draft.isToken || draft.isPrivate) else {
+            let error = CKError(CKR_USER_NOT_LOGGED_IN)
+            // NSS logs in only after it has tried to store a certificate without that.
+            throw draft.objectClass == CKO_CERTIFICATE ? error.logged : error
+        }
         if draft.isToken { try store.requireRoom() } else { try sessionObjects.requireRoom() }
         return draft
     }
@@ -100,16 +105,29 @@ extension Token {
         let label = drafts.first?[CKA_LABEL] ?? []
         let isToken = drafts.first?.isToken ?? false
         var specification = specification
+        func makeTransient(_ wanted: KeySpecification) throws(CKError) -> KeyDescription {
+            var transient = wanted
+            transient.isTransient = true
+            let key = residence == .local ? KeyID("", .local) : nil
+            return try perform(function, purpose, on: key, using: mechanism) {
+                (backend, deadline) throws(BackendError) in
+                try body(backend, transient, deadline)
+            }
+        }
         guard isToken else {
             guard residence == .local || login.isLoggedIn else { throw CKError(CKR_USER_NOT_LOGGED_IN) }
-            specification.isTransient = true
             if !label.isEmpty { specification.attributes["label"] = label }
-            let key = residence == .local ? KeyID("", .local) : nil
-            let description = try perform(function, purpose, on: key, using: mechanism) {
-                (backend, deadline) throws(BackendError) in
-                try body(backend, specification, deadline)
-            }
+            let description = try makeTransient(specification)
             return adopt(description, specification, session: owner.session, drafts.map(\.objectClass))
+        }
+        if let draft = drafts.first, [CKO_PRIVATE_KEY, CKO_SECRET_KEY].contains(draft.objectClass) {
+            try requireFreeID(draft[CKA_ID]) { () throws(CKError) in
+                guard draft.objectClass == CKO_PRIVATE_KEY, draft.origin != .generate else { return nil }
+                // Only the KMS can tell the public key of a wrapped key.
+                let trial = try makeTransient(specification)
+                if trial.id.kind == .local { try? localKeys.delete(trial.id, deadline: deadline()) }
+                return trial.publicKey
+            }
         }
         if backend.capabilities.contains(.fixedAlgorithms) { try AlgorithmChoice.apply(drafts, to: &specification) }
         return try persist(
@@ -129,14 +147,18 @@ extension Token {
         specification.isPublicOnly = classes == [CKO_PUBLIC_KEY]
         specification.isDestroyable = specification.attributes["destroyable"] != Array("false".utf8)
         let what = "\(function) \"\(String(decoding: label, as: UTF8.self))\""
-        if classes.contains(where: [CKO_PRIVATE_KEY, CKO_SECRET_KEY].contains) {
-            try keep(faces, in: &specification, what)
-        }
+        let isKey = classes.contains(where: [CKO_PRIVATE_KEY, CKO_SECRET_KEY].contains)
+        if isKey { try keep(faces, in: &specification, what) }
         let description = try perform(what, purpose, on: nil, using: mechanism) {
             (backend, deadline) throws(BackendError) in
             try named(label, &specification) { specification throws(BackendError) in
                 try body(backend, specification, deadline)
             }
+        }
+        if isKey, let name = KeyName.of(label), specification.name != name {
+            Log.warning(
+                "\(what): the KMS already has an object of this name, so the new key is named \"\(specification.name ?? "")\"."
+                    + " If that object is a key too, the label still selects it")
         }
         let objects = adopt(description, specification, session: nil, classes)
         pairs.withLock { pairs in

@@ -17,7 +17,8 @@ package final class Token: Sendable {
     package let login: Login
     private let serialNumber: String
     let store: ObjectStore
-    private let sharedLabels = SharedLabels()
+    let sharedNames: SharedNames
+    let defaultUsages: DefaultUsages
     let sessionObjects = SessionObjects()
     private let givenCertificates: GivenCertificates
     let localKeys: LocalKeys
@@ -62,7 +63,7 @@ package final class Token: Sendable {
         self.fallback = fallback
         self.context = context
         localKeys = LocalKeys(in: context)
-        mechanisms = MechanismTable(backend.capabilities)
+        mechanisms = MechanismTable(backend.capabilities, imitatesX931: settings.imitatesX931)
         timeouts = LookupTimeouts(settings, hasFallback: fallback != nil)
         schedule = SignaturePlan.Schedule(settings)
         keeper = ReadinessKeeper(settings)
@@ -80,6 +81,8 @@ package final class Token: Sendable {
         owners.add(settings, login.credential)
         store = ObjectStore(
             slotID: slotID, backend: backend, settings: settings, context: context, timeouts: timeouts, now: now)
+        sharedNames = SharedNames(in: store)
+        defaultUsages = settings.defaultUsages
         givenCertificates = GivenCertificates(settings.certificates, slotID: slotID, context: context)
         serialNumber = settings.serialNumber(at: endpoint, in: context)
         login.onOutage.withLock {
@@ -150,14 +153,14 @@ package final class Token: Sendable {
         let hidden = pairs.withLock { $0.hidden }
         let isListing = SearchScope(template) == .everything
         if template.token != false {
-            try store.requireRoom()
+            try store.requireRoom(for: template)
             let deadline = deadline()
             if try login.canRead(deadline: deadline) {
                 // A host that reads its configuration again searches without naming anything, and need not log in again.
                 if isListing, login.credential.follow(deadline) { store.invalidate() }
                 found = try findInAnyVersion(template).filter { !hidden.contains($0.handle) }
-                found = sharedLabels.chosen(found, isLookup: !isListing)
                 if template.value(CKA_ID) != nil { found = oneOfEachKey(found) }
+                found = sharedNames.chosen(found, for: template)
                 if let value = template.value(CKA_VALUE) { found += try data(value, template) }
             } else if !hasAdvised.exchange(true, ordering: .relaxed) {
                 explainEmptySearch()

@@ -1,3 +1,5 @@
+internal import KMSModel
+
 /// Fields of `custom_metadata` that hold attributes of PKCS#11.
 package enum PKCS11Metadata {
     /// CKA_ID, in percent coding.
@@ -14,6 +16,18 @@ package enum PKCS11Metadata {
 }
 
 extension Sobject {
+    package var isPrivateOrSecretKey: Bool {
+        state != .destroyed && (objType.category == .secretKey || objType.isAsymmetric && !publicOnly)
+    }
+
+    /// The CKA_ID that a program or a user has given a private or secret key.
+    package var chosenID: [UInt8]? {
+        guard isPrivateOrSecretKey, let id = customMetadata?[PKCS11Metadata.id].flatMap(PercentCoding.decode) else {
+            return nil
+        }
+        return id.isEmpty ? nil : id
+    }
+
     /// The metadata for a successor with another key. An ID names one key for ever, because data and certificates are
     /// bound to it.
     package var metadataWithoutID: [String: String]? {

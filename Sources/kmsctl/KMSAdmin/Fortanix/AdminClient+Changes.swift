@@ -43,7 +43,13 @@ extension AdminClient {
     private func subject(of change: KeyChange, named name: String) throws -> Sobject {
         if change == .delete, let present = try existing(name) { return present }
         var deleted: [Sobject] = try deletedObjects(where: [("name", name)])
-        if deleted.isEmpty { deleted = try deletedObjects().filter { $0.kid == name.lowercased() } }
+        if deleted.isEmpty {
+            // A new key pair takes the name of a deleted private key, which keeps it as its label.
+            let label = change == .delete ? nil : PercentCoding.encode(name.utf8)
+            deleted = try deletedObjects().filter {
+                $0.kid == name.lowercased() || label != nil && $0.customMetadata?[PKCS11Metadata.label] == label
+            }
+        }
         if deleted.isEmpty, change != .delete, try existing(name) == nil {
             throw CommandFailure(
                 .notFound, "there is no object \"\(name)\", and kmsd keeps no deleted one of that name",

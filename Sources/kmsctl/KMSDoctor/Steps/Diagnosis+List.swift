@@ -32,18 +32,31 @@ extension Diagnosis {
             }
             return (keys, Self.summary(keys))
         }
-        warnAboutSharedIDs(among: listed ?? [], slot)
+        warnAboutSharedNames(among: listed ?? [], slot)
         return listed
     }
 
-    /// Our engine takes the first key with an ID, and libp11 the last.
-    private mutating func warnAboutSharedIDs(among keys: [KeyDescription], _ slot: Configuration.Slot) {
-        let byID = Dictionary(grouping: keys.filter { $0.signs && $0.attributes["id"] != nil }) { $0.attributes["id"] }
-        for names in byID.values.map({ $0.map(\.name).sorted() }).sorted(by: { $0[0] < $1[0] }) where names.count > 1 {
+    /// Names the keys that the module hides behind another one with the same ID or label.
+    private mutating func warnAboutSharedNames(among objects: [KeyDescription], _ slot: Configuration.Slot) {
+        let keys = objects.filter { $0.type.category == .secretKey || $0.type.isAsymmetric && !$0.isPublicOnly }
+            .sorted { ($0.creationTime ?? "", $0.id.text) < ($1.creationTime ?? "", $1.id.text) }
+        let byID = Dictionary(grouping: keys) { $0.attributes["id"] ?? [] }
+        let namedFirst =
+            keys.filter { $0.label == Array($0.name.utf8) } + keys.filter { $0.label != Array($0.name.utf8) }
+        let byLabel = Dictionary(grouping: namedFirst) { [$0.type.isAsymmetric ? 1 : 0] + $0.label }
+        let shared =
+            byID.filter { !$0.key.isEmpty }.values.map { ("CKA_ID", $0, "`pkcs11-tool --label LABEL --set-id ID`") }
+            + byLabel.filter { $0.key.count > 1 }.values.map { ("label", $0, "`p11tool --set-label`") }
+        for (kind, rivals, command) in shared.sorted(by: { ($0.0, $0.1[0].name) < ($1.0, $1.1[0].name) }) {
+            // One key can have several names, or be imported twice.
+            let first = rivals[0]
+            let hidden = rivals.dropFirst().filter { first.publicKey == nil || $0.publicKey != first.publicKey }
+            guard !hidden.isEmpty else { continue }
             warn(
-                .list, slot: slot.label, subject: names.first,
-                "these keys have the same CKA_ID, so a program that selects by ID gets any of them: \(Output.firstFew(names))",
-                remedy: "Select them by label, or give each its own ID with `pkcs11-tool --set-id`.")
+                .list, slot: slot.label, subject: first.name,
+                "these keys have the same \(kind), which selects only the first: "
+                    + Output.firstFew([first.name] + hidden.map(\.name)),
+                remedy: "Delete the keys that you do not need, or give each its own with \(command).")
         }
     }
 

@@ -159,6 +159,8 @@ extension Diagnosis {
                 schemes.append(scheme)
             } catch let error as BackendError where error.cause == .publicKeyOnly && !isRequired() {
                 throw CommandFailure(.refused, "\(key.name) is only a public key", cause: .notApplicable)
+            } catch let error as BackendError where error.cause == .approvalRequired && slot.approvalWait.isEnabled {
+                throw CommandFailure(.refused, "\(key.name) signs only after an approval", cause: .notApplicable)
             } catch var error as BackendError {
                 if error.kind == .invalid, let set = ParameterSet.of(key.type, bits: key.bits) {
                     error.remedy = error.remedy ?? "Check that the KMS supports \(set.name)."

@@ -102,7 +102,9 @@ extension KMSCore {
             }
             try Policy.check(principal, may: .read, record.object)
             let snapshot = try AuditSnapshot(record.object.settled)
+            let old = record.object
             try body(&record.object, db)
+            try KeyStore.checkID(of: record.object, since: old, in: db)
             try KeyStore.update(record, in: db)
             let changes = try AuditSnapshot(record.object.settled).changes(since: snapshot)
             let message = verb.message(by: principal, detail: reason) + " \(record.object.quotedLabel)\(changes)"

@@ -46,15 +46,20 @@ struct ObjectMaker: Sendable {
             try core.engine.seal($0, as: .object(kid: kid, type: material.type))
         }
         let record = KeyRecord(kid: kid, object: object, sealedValue: sealed)
-        return try await core.change(by: draft.principal, context) { db in
+        let renamed: String? = try await core.change(by: draft.principal, context) { db in
             try draft.checkSources(in: db)
             guard try GroupStore.find(id: draft.group, account: draft.principal.acctID, in: db) != nil else {
                 throw KMSError.noSuchGroup
             }
-            let changes = try before(db, record.object)
+            var changes = try before(db, record.object)
+            let leftover = try KeyStore.freeName(for: record.object, by: draft.principal, in: db)
+            if let leftover { changes += ", and renamed the leftover public key to \(leftover.object.quotedLabel)" }
             try KeyStore.insert(record, in: db)
-            return (record.object, event(verb, detail + changes, record.object, draft, context))
+            try KeyStore.checkID(of: record.object, in: db)
+            return (leftover?.kid, event(verb, detail + changes, record.object, draft, context))
         }
+        if let renamed { core.keys.forget(renamed) }
+        return record.object
     }
 
     private func event(

@@ -139,3 +139,29 @@ def verified_key(request) -> bytes:
 
 def fingerprint(certificate) -> bytes:
     return run("openssl", "x509", "-in", certificate, "-noout", "-fingerprint", "-sha256").stdout
+
+
+def test_a_secret_key_can_decrypt(kms, nss, tool):
+    """NSS's template names only CKA_ENCRYPT and CKA_SIGN."""
+    token = ("-h", nss.token.label, "-f", nss.password_file)
+    nss.run("symkeyutil", *token, "-K", "-t", "aes", "-s", "32", "-n", "nss-data", "-i", "0x0a")
+    cbc = ("--mechanism", "AES-CBC", "--iv", "00" * 16, "--id", "0a", "--input-file")
+    ciphertext = tool.file("ciphertext", tool.output("--encrypt", *cbc, tool.file("plain", bytes(32))))
+    assert tool.output("--decrypt", *cbc, ciphertext) == bytes(32)
+
+
+def test_successful_commands_print_no_error_of_the_module(nss, tool, authority):
+    made = nss.text("-S", "-x", "-n", "own", "-s", "CN=own", "-t", "CT,,", *KINDS["ec"], "-z", nss.noise)
+    added = nss.text("-A", "-n", "ca", "-t", "C,,", "-i", authority.certificate)
+    assert "kms-pkcs11[" not in made + added
+    assert {"own", "ca"} <= set(re.findall(rf"^{nss.token.label}:(\w+)", nss.text("-L"), re.MULTILINE))
+
+
+def test_a_key_is_imported_again(nss, tmp_path):
+    """Its ID is taken then, but by the same key."""
+    key, certificate, bundle = (tmp_path / name for name in ("key.pem", "certificate.pem", "bundle.p12"))
+    run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-noenc", "-subj", "/CN=again", "-keyout", key, "-out", certificate)
+    run("openssl", "pkcs12", "-export", "-inkey", key, "-in", certificate, "-name", "again", "-out", bundle, "-passout", "pass:x")
+    for _ in range(2):
+        nss.run("pk12util", "-i", bundle, "-h", nss.token.label, "-k", nss.password_file, "-W", "x")
+    assert re.search(rf"^{nss.token.label}:again +u,u,u$", nss.text("-L"), re.MULTILINE)

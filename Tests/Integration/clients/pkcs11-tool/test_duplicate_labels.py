@@ -1,22 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
-"""After a second key generation with one label, each program still gets the first key."""
+"""If keys share a label or an ID, each program gets the same one."""
 
-import pytest
+import base64
+import time
+from datetime import datetime
 
 from clients.token_tool import TokenTool
 from kmsd_checks.verification import verify_message
-from processes import run
+from processes import output_of, run, wait_until
 from samples import render_openssl_cnf
 
 
-@pytest.mark.parametrize("second_id", ["a1", "a2"])
-def test_programs_agree(own, second_id):
-    # Names are unique in the whole KMS, which the tests share.
-    label = f"twice-{second_id}"
+def test_programs_agree(own):
+    label = "twice"
     generation = ("--keypairgen", "--key-type", "rsa:2048", "--label", label, "--id")
     own.login(*generation, "a1")
     first = own.file("first.pub", public_key(own, "--id", "a1"))
-    own.login(*generation, second_id)
+    assert "already has this CKA_ID" in own.refused(*generation, "a1", code="CKR_ATTRIBUTE_VALUE_INVALID")
+    assert "the label still selects it" in own.text(*generation, "a2")
     message = own.file("message", b"signed by the first key")
 
     signature = own.output("--sign", "--mechanism", "SHA256-RSA-PKCS", "--id", "a1", "--input-file", message)
@@ -27,7 +28,49 @@ def test_programs_agree(own, second_id):
         for kind in ("private", "public"):
             assert public_key_by_libp11(own, selector, kind) == first.read_bytes(), (selector, kind)
     assert own.listed("privkey").count("Private Key Object") == 2
-    assert (public_key(own, "--id", second_id) == first.read_bytes()) == (second_id == "a1")
+    assert public_key(own, "--id", "a2") != first.read_bytes()
+    assert "now selects another key" in own.text("--delete-object", "--type", "privkey", "--label", label)
+
+
+def test_a_new_pair_replaces_a_deleted_private_key(kms, own):
+    generation = ("--keypairgen", "--key-type", "rsa:2048", "--label", "vault", "--id", "b1")
+    own.login(*generation)
+    old = public_key(own, "--label", "vault")
+    own.login("--delete-object", "--type", "privkey", "--label", "vault")
+    own.login(*generation)
+    new = kms.public_key_pem("vault").encode()
+    assert new != old
+
+    def check_the_new_pair():
+        for selector in ("object=vault", "id=%b1"):
+            assert [public_key_by_libp11(own, selector, kind) for kind in ("private", "public")] == [new, new]
+        assert public_key(own, "--label", "vault") == public_key(own, "--id", "b1") == new
+
+    check_the_new_pair()
+    kms.run_kmsctl("key", "restore", "vault", "--as", "old vault")
+    check_the_new_pair()
+    assert public_key(own, "--label", "old vault") == old
+
+
+def test_stored_duplicates(kms, own, tmp_path):
+    """An app in two groups can see one ID twice. The older key decrypts, and doctor names both."""
+    app = base64.b64decode(own.token.pin).decode().partition(":")[0]
+    own.generate_key("AES:32", "older", "10")
+    cbc = ("--mechanism", "AES-CBC", "--iv", "00" * 16, "--id", "10", "--input-file")
+    ciphertext = own.file("ciphertext", own.output("--encrypt", *cbc, own.file("plain", bytes(32))))
+    wait_until(
+        lambda: datetime.fromisoformat(kms.json("key", "show", "older")["created_at"]).timestamp() + 1 < time.time(),
+        "the next second",
+    )
+    for name in ("newer-1", "newer-2", "newer-3"):
+        group = kms.json("group", "create", name)["group_id"]
+        kms.run_kmsctl("key", "generate", name, "--type", "aes", "--id", "10", "--group", name)
+        kms.ask("PATCH", f"/sys/v1/apps/{app}", {"add_groups": [group]})
+    assert own.output("--decrypt", *cbc, ciphertext) == bytes(32)
+    key_file = own.file("key", own.token.pin.encode())
+    key_file.chmod(0o600)
+    doctor = run(kms.binaries.kmsctl, "doctor", "--api-key-file", key_file, env=own.env, check=False)
+    assert "the same CKA_ID, which selects only the first: older, newer-" in output_of(doctor)
 
 
 def public_key(tool: TokenTool, *selector: str) -> bytes:

@@ -98,12 +98,27 @@ struct DeletionController {
             }
             let wasDeleted = record.object.isDeleted
             record.object = record.object.restored.settled
+            try separate(&record.object, isRenamed: name != nil, in: db)
             try KeyStore.update(record, in: db)
             guard wasDeleted else { return [] }
             let neighbors = try VersionLinks.reinsert(record.kid, in: db)
             record = try KeyStore.find(kid: record.kid, account: principal.acctID, in: db) ?? record
             return neighbors
         }
+    }
+
+    /// Keeps a restored key from sharing the PKCS#11 names of its replacement. A new name is its label too.
+    private func separate(_ object: inout Sobject, isRenamed: Bool, in db: Database) throws {
+        if isRenamed {
+            for key in [PKCS11Metadata.label, PKCS11Metadata.publicLabel] { object.customMetadata?[key] = nil }
+        }
+        guard let rival = try KeyStore.rival(forIDOf: object, in: db) else { return }
+        guard isRenamed else {
+            throw KMSError.conflict(
+                "The key \(rival.quotedLabel) has this key's CKA_ID now; delete that one, or use `kmsctl key restore "
+                    + "--as NAME`, which restores the key without that ID")
+        }
+        object.customMetadata = object.metadataWithoutID
     }
 
     /// Stores a change and its audit record in one transaction.
