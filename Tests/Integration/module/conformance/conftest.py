@@ -7,7 +7,7 @@ import pytest
 from processes import clean_environment
 
 sys.path.insert(0, str(Path(__file__).parent))
-pytest.register_assert_rewrite("scenarios", "stage")
+pytest.register_assert_rewrite("scenarios", "stage", "twin_tokens")
 
 import isolation  # noqa: E402
 import material  # noqa: E402

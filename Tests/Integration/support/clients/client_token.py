@@ -39,7 +39,7 @@ def shared_token(request, tmp_path_factory) -> ClientToken:
 def make_token(request, directory: Path, **configuration) -> ClientToken:
     """`configuration`: more keys of the module's configuration file; `api_key=True` writes the app's."""
     if module := os.environ.get("KMS_PKCS11_STAND_IN"):
-        return _stand_in(Path(module), directory / "stand-in")
+        return softhsm_token(Path(module), directory / "stand-in")
     kms = request.getfixturevalue("kms")
     name = f"client-{secrets.token_hex(8)}"
     key_file = directory / "client-api-key"
@@ -58,7 +58,7 @@ def make_token(request, directory: Path, **configuration) -> ClientToken:
     )
 
 
-def _stand_in(module: Path, directory: Path) -> ClientToken:
+def softhsm_token(module: Path, directory: Path) -> ClientToken:
     (directory / "tokens").mkdir(parents=True)
     configuration = directory / "softhsm2.conf"
     configuration.write_text(f"directories.tokendir = {directory}/tokens\nobjectstore.backend = file\n")
