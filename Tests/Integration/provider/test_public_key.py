@@ -76,6 +76,14 @@ def test_encryption(site, imported):
     assert result.returncode == 1 and "the provider cannot decrypt" in output_of(result), output_of(result)
 
 
+def test_cms_shows_why_it_cannot_decrypt(site, imported, tmp_path):
+    private, reference = imported
+    run("openssl", "req", "-x509", "-key", private, "-subj", "/CN=recipient", "-out", tmp_path / "recipient.pem")
+    mail = run("openssl", "cms", "-encrypt", "-aes-256-gcm", tmp_path / "recipient.pem", input=MESSAGE).stdout
+    result = run("openssl", "cms", "-decrypt", "-inkey", reference, input=mail, env=site.provider, check=False)
+    assert result.returncode and "the provider cannot decrypt" in output_of(result), output_of(result)
+
+
 def test_a_real_key_decrypts_in_each_order_of_providers(site, tmp_path):
     private = make_rsa_key(tmp_path / "private.pem")
     for order in (("default", "cloudhsm"), ("cloudhsm", "default")):

@@ -6,6 +6,8 @@
  */
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
+#include <stdatomic.h>
+#include <stdio.h>
 
 #include "../errors.h"
 #include "../key.h"
@@ -69,10 +71,13 @@ static int encrypt_block(
 
 static int decrypt_init(void *data, void *key, const OSSL_PARAM parameters[]) {
     (void)key, (void)parameters;
-    return raise_error(
-        ((const struct encryption *)data)->provider, ERROR_DECRYPTION,
+    static const char advice[] =
         "the provider cannot decrypt; in a TLS server, add !kRSA to the cipher list, and elsewhere use the PKCS#11"
-        " module");
+        " module";
+    /* CMS and PKCS #7 clear the error queue, and go on with a random key. A TLS client can cause this at will. */
+    static atomic_flag is_logged = ATOMIC_FLAG_INIT;
+    if (!atomic_flag_test_and_set(&is_logged)) fprintf(stderr, "kms-pkcs11: %s\n", advice);
+    return raise_error(((const struct encryption *)data)->provider, ERROR_DECRYPTION, "%s", advice);
 }
 
 /* OpenSSL accepts decrypt_init only together with this function, and never calls it after that has failed. */

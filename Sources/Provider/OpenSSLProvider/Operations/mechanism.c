@@ -235,7 +235,9 @@ int mechanism_require_decryption(struct key *key, EVP_PKEY_CTX *settings) {
     if (code == CKR_OK) return 1;
     const char *remedy = "the module's log has the cause";
     if (code == CKR_KEY_FUNCTION_NOT_PERMITTED) {
-        remedy = "it needs the operation DECRYPT for this padding: `kmsctl key update NAME --add-operations DECRYPT`";
+        remedy =
+            "it needs the operation DECRYPT for this padding: `kmsctl key update NAME --add-operations DECRYPT`, or"
+            " with DSM a new key";
     } else if (code == CKR_MECHANISM_INVALID || code == CKR_MECHANISM_PARAM_INVALID) {
         remedy = "use a padding that the KMS has for this key, usually rsa_padding_mode:oaep with rsa_oaep_md:sha256";
     }

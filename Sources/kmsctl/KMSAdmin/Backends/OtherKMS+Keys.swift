@@ -88,7 +88,7 @@ extension OtherKMS: KeyManager {
     package func add(_ operations: KeyOperations, to key: Sobject) throws -> Sobject {
         guard !operations.contains(.appManageable) else {
             throw CommandFailure(
-                .input, "--manageable requires Fortanix DSM or kmsd, but the configured backend is \"\(slot.backend)\"",
+                .input, "--manageable requires kmsd, but the configured backend is \"\(slot.backend)\"",
                 remedy: "Omit it. This KMS's policies decide who can change a key.")
         }
         try administer { try $0.add(operations, to: key.keyID, deadline: deadline) }

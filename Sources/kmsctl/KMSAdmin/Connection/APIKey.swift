@@ -18,12 +18,10 @@ package enum APIKey {
 
     /// The credential of any kind of KMS, from a file that kmsctl has written.
     package static func credential(inFile path: String, for endpoints: [String] = []) throws -> Secret {
-        var status = stat()
-        let isFile = path != "-" && stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
         // The module has absolute paths only, and takes two slashes at the beginning for a host.
         let absolute = "/" + Target.absolute(path).drop { $0 == "/" }
         do {
-            return isFile
+            return isRegularFile(path)
                 ? try CredentialSource.resolve("file:" + absolute, for: endpoints, environment: Environment.value)
                 : try CredentialSource.credential(
                     in: try SecretInput.content(path, what: "the API key"), of: path, for: endpoints,
@@ -34,6 +32,11 @@ package enum APIKey {
                 remedy: "Use the file written by `kmsctl app show-key NAME --output FILE`, or a TOML file with api_key."
             )
         }
+    }
+
+    static func isRegularFile(_ path: String) -> Bool {
+        var status = stat()
+        return path != "-" && stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
     }
 
     /// - Parameter text: the value of FORTANIX_API_KEY as the module understands it, `file:` and `env:` included.

@@ -12,14 +12,19 @@ struct KnownSlots {
     let configuredCount: Int
     /// Why the administrator's variables describe no slot.
     private(set) var variablesFailure: CommandFailure?
+    /// The file of --api-key-file, if it takes the place of the configuration.
+    private(set) var settingsFile: String?
 
     var first: Configuration.Slot { all[0] }
     var administrator: Configuration.Slot? { all.dropFirst(configuredCount).first }
 
-    /// - Parameter hasAddress: whether the command knows its KMS without the configuration.
-    init(for need: Need, hasAddress: Bool) throws {
+    /// - Parameters:
+    ///   - hasAddress: whether the command knows its KMS without the configuration.
+    ///   - keyFile: a credential's file, which may have the settings of its own KMS.
+    init(for need: Need, hasAddress: Bool, keyFile: String? = nil) throws {
+        settingsFile = keyFile.flatMap { Self.namesOtherKMS($0) ? $0 : nil }
         do {
-            let configuration = try Self.load(.nothing)
+            let configuration = try Self.load(.nothing, from: settingsFile)
             all = configuration.slots
             if !need.isDiagnosis { configuration.warnings.forEach(Output.noteOnce) }
         } catch {
@@ -56,8 +61,21 @@ struct KnownSlots {
         try .ofAdministrator(reading: secrets, in: try? ToolContext.get(), environment: Environment.value)
     }
 
-    static func load(_ secrets: Configuration.Secrets) throws(ConfigurationError) -> Configuration {
-        try Configuration.load(reading: secrets, in: try? ToolContext.get(), environment: Environment.value)
+    static func load(_ secrets: Configuration.Secrets, from file: String? = nil) throws(ConfigurationError)
+        -> Configuration
+    {
+        try Configuration.load(reading: secrets, in: try? ToolContext.get()) { name in
+            if let file, name == Configuration.pathVariables[0] { return Target.absolute(file) }
+            return Environment.value(name)
+        }
+    }
+
+    /// Whether this is a settings file whose endpoint the first slot lacks. A pipe can be read only once.
+    private static func namesOtherKMS(_ file: String) -> Bool {
+        guard APIKey.isRegularFile(file),
+            let endpoint = (try? load(.nothing, from: file))?.slots.first?.endpoints.first
+        else { return false }
+        return (try? load(.nothing))?.slots.first?.endpoints.contains(endpoint) != true
     }
 
     /// Whether the administrator's variables name a node that the file lists for the first slot.

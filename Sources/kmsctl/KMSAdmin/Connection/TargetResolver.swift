@@ -32,7 +32,9 @@ package struct TargetResolver {
         // The last login can be to another KMS than the one of a file that the user has named.
         let namesFile = Configuration.pathVariables.contains { Environment.value($0) != nil }
         let needsFile = options.slot != nil || namesFile && options.ownFacts.address == .configuration
-        slots = try KnownSlots(for: need, hasAddress: hasAddress && !needsFile)
+        // Doctor tests the module's own settings.
+        let keyFile = options.slot == nil && !need.isDiagnosis ? options.apiKeyFile : nil
+        slots = try KnownSlots(for: need, hasAddress: hasAddress && !needsFile, keyFile: keyFile)
         do {
             named = try options.slotIndex(in: slots.all)
         } catch {

@@ -54,6 +54,9 @@ extension AdminClient: KeyManager {
     }
 
     package func add(_ operations: KeyOperations, to key: Sobject) throws -> Sobject {
+        if !operations.values.isSubset(of: key.keyOps.values) {
+            try requireKmsd(for: "adding an operation to an object", remedy: Self.newObjectRemedy)
+        }
         var request = SobjectRequest()
         request.keyOps = KeyOperations(key.keyOps.values.union(operations.values))
         // kmsctl's signing keys have the API's default policy, which would allow only OAEP.
@@ -87,7 +90,16 @@ extension AdminClient: KeyManager {
         guard case .app = identity, !object.keyOps.contains(.appManageable) else { return }
         throw CommandFailure(
             .refused, "apps cannot replace \"\(object.name ?? "")\", because it lacks APPMANAGEABLE",
-            remedy: "As a user, run `kmsctl key update \((object.name ?? "").shellWord) --manageable`.")
+            remedy: try manageableRemedy(for: object.name ?? ""))
+    }
+
+    private static var newObjectRemedy: String {
+        "DSM can only remove operations. Generate or import a new object with --operations or --manageable."
+    }
+
+    /// How an object becomes one that apps can replace.
+    package func manageableRemedy(for name: String) throws -> String {
+        try isKmsd() ? "As a user, run `kmsctl key update \(name.shellWord) --manageable`." : Self.newObjectRemedy
     }
 
     package func sign(_ input: [UInt8], with algorithm: SigningAlgorithm, key: Sobject) throws -> [UInt8] {

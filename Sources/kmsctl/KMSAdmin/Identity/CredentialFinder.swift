@@ -124,7 +124,7 @@ struct CredentialFinder {
         let current: [Configuration.Slot]
         do throws(ConfigurationError) {
             if slots.isConfigured(choice) {
-                current = try KnownSlots.load(secrets).slots
+                current = try KnownSlots.load(secrets, from: slots.settingsFile).slots
             } else {
                 let own = try KnownSlots.loadAdministrator(
                     secrets == .all(ofSlot: choice.index) ? .everything : .clientCertificate(ofSlot: 0))

@@ -37,14 +37,16 @@ struct PKCS11Names {
         label = stored.map { String(decoding: $0, as: UTF8.self) } ?? name
         // Other objects may have the same label, and one of them has it as its name.
         let isNamedByLabel = label == name
-        let id = isNamedByLabel ? storedID : self.id
+        // A rotation gives the label to the next version, and leaves the ID, so a URI with both would find nothing. Only
+        // the ID still finds the key for data that is encrypted.
+        let decrypts = !key.keyOps.values.isDisjoint(with: [.decrypt, .unwrapKey, .agreeKey])
+        let isOwnID = storedID == key.kid.map { Array($0.utf8) }
         var uri = "pkcs11:token=\(PercentCoding.encode(token.utf8))"
-        // The KMS's own id stays with the key, while a rotation gives the label to the next version.
-        let isOwnID = id == key.kid.map { Array($0.utf8) }
-        if id == nil || (isNamedByLabel && !isOwnID) {
+        if let id, !id.isEmpty, !isNamedByLabel || storedID != nil && (decrypts || isOwnID) {
+            uri += ";id=" + id.map { "%" + Hex.text([$0]).uppercased() }.joined()
+        } else {
             uri += ";object=\(PercentCoding.encode(stored ?? Array(name.utf8)))"
         }
-        if let id, !id.isEmpty { uri += ";id=" + id.map { "%" + Hex.text([$0]).uppercased() }.joined() }
         uri += ";type=\(type)"
         self.uri = uri
         guard type == "private" else { return }

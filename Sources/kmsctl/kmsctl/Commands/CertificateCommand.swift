@@ -306,7 +306,7 @@ struct CertificateCommand: ParsableCommand {
             if old.objType == .certificate, management.manageable, !old.keyOps.contains(.appManageable) {
                 throw CommandFailure(
                     .refused, "a replacement cannot add APPMANAGEABLE to \"\(name)\"",
-                    remedy: "First run `kmsctl key update \(name.shellWord) --manageable`.")
+                    remedy: try (kms as? AdminClient)?.manageableRemedy(for: name))
             }
             guard let key = try mismatchedKey(for: new, kms) else { return }
             throw CommandFailure(.refused, mismatch(key), remedy: "Check the file.")

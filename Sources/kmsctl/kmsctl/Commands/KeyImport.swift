@@ -83,7 +83,9 @@ struct KeyImport: ParsableCommand {
             return try Output.show(view, changed: false, asJSON: options.json) { view.text }
         }
         let request = try client.request(material, group: object.group)
-        if key.isPrivate { try object.refuseDuplicateID(of: request, publicKey: key.publicKeyInfo, in: client) }
+        if key.isPrivate || request.objType?.category == .secretKey {
+            try object.refuseDuplicateID(of: request, publicKey: key.publicKeyInfo, in: client)
+        }
         for note in key.notes { Output.note(note) }
         let defaultName = client.certificateName(ofKey: name)
         guard let certificate, let certificateName = certName ?? defaultName else {

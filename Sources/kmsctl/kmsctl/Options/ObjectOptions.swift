@@ -20,18 +20,17 @@ struct ObjectOptions: ParsableArguments {
     @Option(help: "Description of the object.")
     var description: String?
 
-    /// A program that selects a private key by an ID that two have in one group can sign with the wrong one.
+    /// A program that selects a key by an ID that two have in one group would never get the new one.
     func refuseDuplicateID(of request: SobjectRequest, publicKey: [UInt8]? = nil, in kms: any KeyManager) throws {
-        guard id != nil, request.objType?.isAsymmetric == true, let stored = request.customMetadata?[PKCS11Metadata.id]
-        else { return }
-        let twins = try kms.inventory().filter {
-            $0.isPrivateKey && $0.groupID == request.groupID ?? $0.groupID && $0.publicKeyInfo != publicKey
-                && $0.customMetadata?[PKCS11Metadata.id] == stored && $0.name != request.name
+        guard let id else { return }
+        let holders = try kms.inventory().filter {
+            $0.chosenID == id.bytes && $0.groupID == request.groupID ?? $0.groupID && $0.name != request.name
+                && (publicKey == nil || $0.publicKeyInfo != publicKey)
         }
-        guard !twins.isEmpty else { return }
+        guard !holders.isEmpty else { return }
         throw CommandFailure(
-            .refused, "\(Output.firstFew(twins.compactMap(\.name))) has the same --id, so nothing was created",
-            remedy: "Omit --id, which gives the key a unique one.")
+            .refused, "this --id belongs to \(Output.firstFew(holders.compactMap(\.name))), so nothing was created",
+            remedy: "Choose another one, or omit --id.")
     }
 
     /// Applies all options but the group.

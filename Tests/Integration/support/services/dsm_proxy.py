@@ -27,6 +27,8 @@ KMSD_ONLY_COMMANDS = {
     "audit --no-routine",
     "key delete --after",
     "key restore",
+    "key update --add-operations",
+    "key update --manageable",
     "plugin install",
     "user create --password-file",
     "user require-totp",
@@ -148,6 +150,8 @@ class _Connection(BaseHTTPRequestHandler):
             body = json.dumps(json.loads(body) | {"user_password": CHOSEN_PASSWORD}).encode()
         if label == "POST /sys/v1/plugins/*" and re.search(rb'"subject_key":\s*\{', body):
             raise Violation("Fortanix's plugin x509-ca takes only a name as subject_key")
+        if label == "PATCH /crypto/v1/keys/*" and self.adds_operations(json.loads(body)):
+            return 400, "text/plain", b"Operations can only be removed from a security object"
         target = re.sub(r"\bpkcs11_id=([^&]*)", stored_id_filter, self.path)
         if label == "DELETE /crypto/v1/keys/*" and "?" not in target:
             # DSM has no waiting period.
@@ -165,6 +169,13 @@ class _Connection(BaseHTTPRequestHandler):
             value = self.all_pages(value)
         value = in_dsm_form(label, api.pruned(value, api.routes[label].response or "object"))
         return status, kind, json.dumps(self.server.rewrites.get(label, lambda same: same)(value)).encode()
+
+    def adds_operations(self, change: dict) -> bool:
+        """Fortanix's pages "Key Operations" and "Updating Security Objects" rule that out."""
+        if "key_ops" not in change:
+            return False
+        status, key = self.server.kms.send("GET", self.path, None, self.headers["Authorization"])
+        return status == 200 and not set(change["key_ops"]) <= set(json.loads(key)["key_ops"])
 
     def keep_old_names(self, new: dict):
         """kmsd removes the PKCS#11 names from a replaced key. DSM's API description mentions no such change."""

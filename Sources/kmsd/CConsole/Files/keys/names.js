@@ -63,9 +63,10 @@ export async function tokenNames(object) {
   // A label that is not the key's name can belong to several keys, so the ID selects such a key.
   const isNamedByLabel = label === percentEncoded(utf8(object.name));
   const tokenId = attribute(storedId) ?? await defaultId(object);
-  const id = isNamedByLabel ? attribute(storedId) : tokenId;
-  const uri = ["pkcs11:token=Fortanix%20Token", (!id || (isNamedByLabel && percentEncoded(id) !== object.kid)) && `object=${label}`,
-    id?.length && `id=${Array.from(id, escaped).join("")}`, `type=${uriType(object)}`].filter(Boolean).join(";");
+  const decrypts = object.key_ops.some((one) => ["DECRYPT", "UNWRAPKEY", "AGREEKEY"].includes(one));
+  const id = !isNamedByLabel || (decrypts && storedId) ? tokenId : null;
+  const selector = id?.length ? `id=${Array.from(id, escaped).join("")}` : `object=${label}`;
+  const uri = `pkcs11:token=Fortanix%20Token;${selector};type=${uriType(object)}`;
   return { label: new TextDecoder().decode(Uint8Array.from(labelBytes)), id: hex(Uint8Array.from(tokenId ?? [])), uri, isNamedByLabel };
 }
 
