@@ -9,6 +9,7 @@ import pytest
 
 from guides import ASKS
 from pages import examples, inline_code, page_file, shown_output, shows
+from processes import wait_until
 from services.bare_server import bare_server, put_packages
 from services.data_center import DataCenter, network
 from services.pebble import Pebble
@@ -71,5 +72,6 @@ def test_the_five_pages_and_a_reboot(reader):
     # The rotation names the data that the restore has replaced.
     reader.shell("rm -r /var/lib/kmsd/data-before")
     DataCenter.reboot(reader)
+    wait_until(lambda: "data-before" not in reader.shell("kmsctl status"), "kmsd's look at its folders", interval=2)
     status = reader.shell("curl --resolve www.example.com:443:127.0.0.1 https://www.example.com/; kmsctl status")
-    assert not re.search(r"(?m)^\S+ +failure", status) and "serving   ok" in status and "backup    ok" in status
+    assert not re.search(r"(?m)^\S+ +failure", status) and "serving   ok" in status and "backup    ok" in status, status
