@@ -72,6 +72,39 @@ struct SharedNameTests {
         #expect(try token.find(template([id, TestAttribute(CKA_LABEL, "b")])) == [keys[1]])
     }
 
+    @Test("Duplicates that share label and ID have one winner for both")
+    func oneWinner() throws {
+        let rig = try Rig()
+        let keys = try ["a", "a"].map { try rig.aes(token: true, label: $0) }
+        rig.backend.state.withLock { state in
+            for index in state.keys.indices {
+                state.keys[index].attributes["id"] = [0x10]
+                state.keys[index].creationTime = "2026-01-0\(2 - index)T00:00:00Z"
+            }
+        }
+        let token = try rig.otherProcess()
+        for name in [id, TestAttribute(CKA_LABEL, "a")] { #expect(try find(token, CKO_SECRET_KEY, name) == [keys[0]]) }
+        #expect(try token.find(template()).last == keys[0])
+    }
+
+    @Test("A public key follows the new label of its private key")
+    func newLabel() throws {
+        let rig = try Rig()
+        let (old, new) = (TestAttribute(CKA_LABEL, "pair"), TestAttribute(CKA_LABEL, "new"))
+        let pair = try rig.pair(token: true, public: [old])
+        try rig.set(pair.privateKey, new)
+        #expect(try find(rig.otherProcess(), CKO_PUBLIC_KEY, new) == [pair.publicKey])
+    }
+
+    @Test("A session copy of a destroyed private key does not return to the token")
+    func destroyedOriginal() throws {
+        let rig = try Rig()
+        let pair = try rig.pair(token: true)
+        let view = try rig.copy(pair.privateKey, TestAttribute(CKA_TOKEN, false))
+        try rig.destroy(pair.privateKey)
+        expect(CKR_OBJECT_HANDLE_INVALID) { _ = try rig.copy(view, TestAttribute(CKA_TOKEN, true)) }
+    }
+
     @Test("A new pair does not get the public key of a destroyed private key")
     func leftoverPublicKey() throws {
         let rig = try Rig()

@@ -13,6 +13,7 @@ private final class Copies: HTTPTransport {
         var hasKey = true
         /// Fails requests after the token has been checked.
         var loss: TransportError.Kind?
+        var isConnectionStale = false
         /// A token is valid at the nodes with the same realm. A restart changes it.
         var realm: String
     }
@@ -58,7 +59,11 @@ private final class Copies: HTTPTransport {
             return node.loginStatus == 200 ? login(token: node.realm) : refusal
         }
         guard node.loginStatus == 200, request.authorization?.text == "Bearer \(node.realm)" else { return answer(401) }
-        if let kind = node.loss { throw TransportError(kind, "failed") }
+        if let kind = node.loss {
+            var error = TransportError(kind, "failed")
+            error.isStaleConnection = node.isConnectionStale
+            throw error
+        }
         if request.path == path.terminate { return answer(204) }
         if request.method == .get {
             let key = #"{"kid":"k","name":"www","obj_type":"AES","key_ops":[],"enabled":true,"public_only":false}"#
@@ -106,6 +111,16 @@ private func withCopies(
 }
 
 struct DifferingNodesTests {
+    /// Another node could run it too.
+    @Test func aChangeIsNotResentAfterAStaleConnection() throws {
+        try withCopies(2, .lastGood) { nodes, backend in
+            nodes[0].loss = .interrupted
+            nodes[0].isConnectionStale = true
+            #expect(throws: BackendError.self) { try backend.delete(KeyID("k"), deadline: soon) }
+            #expect(nodes.takeLog() == ["0 k fails"])
+        }
+    }
+
     @Test(arguments: [EndpointChoice.lastGood, .firstHealthy])
     func aHealthyNodeGetsOneRequestPerSignature(choice: EndpointChoice) throws {
         try withCopies(3, choice) { nodes, backend in

@@ -185,6 +185,7 @@ package struct Restoration: Sendable {
             let events = ["Restored from a backup of \(manifest.time)"] + (backup.losses ?? []).map { "Damaged: \($0)" }
             try store.keys.chain.append(events.map { AuditEvent(system: $0) } + postponed, in: db)
             try backup.acceptDamage(in: db)
+            try ApprovalStore.withdrawAllVotes(in: db)
             return try TLSIdentityStore.find(.authority, in: db)
         }
         if let problem = environment.retentionProblem(temporary) {

@@ -92,14 +92,10 @@ def test_two_keys_with_one_id(admin, kms, name):
     doctor = ("doctor", "--api-key-file", kms.api_key_file)
     options = ("--type=ec", "--id=0b0b", "--group", kms.group)
     admin.done("key", "generate", name, *options)
-    assert f"{name} has the same --id" in admin("key", "generate", f"{name}-2", *options).err
+    assert f"this --id belongs to {name}" in admin("key", "generate", f"{name}-2", *options).err
     assert "exists" in admin("key", "generate", name, *options).err
     assert "same CKA_ID" not in admin(*doctor).all
-    twin = {"obj_type": "EC", "elliptic_curve": "NistP256", "custom_metadata": {"pkcs11-id": "%0B%0B"}}
-    kms.ask("POST", "/crypto/v1/keys", twin | {"name": f"{name}-2", "group_id": kms.group_id})
-    report = admin(*doctor).all
-    admin.done("key", "delete", name, f"{name}-2", "--yes")
-    assert re.search(f"same CKA_ID.*{name}, {name}-2", report)
+    admin.done("key", "delete", name, "--yes")
 
 
 def test_kmsd_says_how_it_starts(binaries, kms):

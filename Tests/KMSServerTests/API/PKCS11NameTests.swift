@@ -37,6 +37,29 @@ struct PKCS11NameTests {
         }
     }
 
+    @Test("an ID belongs to one key in the groups of an app, and the refusal names no key of another group")
+    func groupsOfOneApp() async throws {
+        try await TestKMS.run { kms in
+            let (one, other) = try await (kms.app("one"), kms.app("other"))
+            let body =
+                #"{"name":"both","default_group":"\#(one.group)","add_groups":["\#(one.group)","\#(other.group)"]}"#
+            try await kms.ask(.post, "/sys/v1/apps", body, as: kms.administrator()).expect(201)
+            try await generate("x", Self.secret, kms, one).expect(201)
+            try await generate("y", Self.secret, kms, other).expect(409, "A key in another group")
+        }
+    }
+
+    @Test("a new key does not take the label of another key as its name")
+    func takenLabel() async throws {
+        try await TestKMS.run { kms in
+            let app = try await kms.app("web")
+            let body = #"{"name":"second",\#(Self.secret),"custom_metadata":{"pkcs11-label":"a%20b"}}"#
+            try await kms.ask(.post, "/crypto/v1/keys", body, as: app.authorization).expect(201)
+            try await generate("a b", Self.secret, kms, app).expect(409, "as its PKCS#11 label")
+            try await generate("a b", Self.secret, kms, kms.app("other")).expect(201)
+        }
+    }
+
     @Test("a copy of a key keeps its ID")
     func copy() async throws {
         try await TestKMS.run { kms in
@@ -55,6 +78,7 @@ struct PKCS11NameTests {
             try await generate("x", Self.pair, kms, app).expect(409, "already exists")
             try await kms.ask(.delete, "/crypto/v1/keys/\(old)/private", as: app.authorization).expect(204)
             try await generate("x", Self.secret, kms, app).expect(409, "already exists")
+            try await generate("x", Self.pair, kms, kms.app("stranger")).expect(409, "already exists")
             try await generate("x", Self.pair, kms, app).expect(201)
             #expect(try await kms.stored(old)?.customMetadata?[PKCS11Metadata.label] == "x")
             let path = "/crypto/v1/keys/\(old)/scheduled_deletion"

@@ -80,6 +80,25 @@ struct RestoredRevocationTests {
         }
     }
 
+    @Test("an approval that was used after the backup does not count again")
+    func usedApproval() async throws {
+        let directory = try TestDirectory.make()
+        defer { directory.remove() }
+        var request = ""
+        try await TestKMS.run(on: directory) { kms in
+            let board = try await Board(kms, required: 1)
+            request = try await board.file()
+            #expect(try await board.vote(request, as: board.first.authorization) == "APPROVED")
+            _ = try Backup(of: directory).run()
+            try await board.change(.post, request + "/result").expect(200)
+        }
+        try directory.restore()
+        try await TestKMS.run(on: directory) { kms in
+            let restored = try await kms.ask(.get, "/sys/v1/" + request, as: kms.administrator())
+            #expect(try restored.json(Board.Request.self).status == "PENDING")
+        }
+    }
+
     @Test(
         "a deleted or erased key comes back as deleted, and can be recovered unless it was revoked",
         arguments: [(HTTPRequest.Method.delete, ""), (.delete, "/private"), (.post, "/destroy")].flatMap { way in

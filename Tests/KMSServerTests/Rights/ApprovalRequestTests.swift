@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import FortanixAPI
+import FoundationEssentials
 import GRDB
 import HTTPTypes
 import KMSModel
@@ -26,6 +27,13 @@ struct ApprovalRequestTests {
     }
 
     private static let value = "AAECAwQFBgcICQoLDA0ODw=="
+
+    @Test("a batch of signatures shows each digest")
+    func batchDigests() throws {
+        let batch = #"[{"hash_alg":"SHA256","hash":"AQ=="},{"hash_alg":"SHA384","hash":"Ag=="}]"#
+        let body = try JSONDecoder().decode(JSONValue.self, from: Data(batch.utf8))
+        #expect(ApprovalBody.digest(of: "/crypto/v1/keys/batch/sign", body) == "2 in a batch: SHA256 01, SHA384 02")
+    }
 
     @Test("a request runs only for its requester, after the votes of enough different approvers")
     func quorum() async throws {

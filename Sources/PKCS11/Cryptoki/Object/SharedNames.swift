@@ -4,7 +4,7 @@ internal import KMSSupport
 
 /// Decides which key a label or an ID means if several have it, so that every program comes to the same one.
 ///
-/// A label means the key that has it as its name in the KMS. Otherwise a label or an ID means the oldest key. A public
+/// A key that has its label as its name in the KMS hides the others with that label. Otherwise the oldest wins. A public
 /// key is found only if it belongs to the private key that the same search would find.
 final class SharedNames: Sendable {
     private enum Name: Hashable {
@@ -33,11 +33,6 @@ final class SharedNames: Sendable {
             case .label(let label): "the label \"\(String(decoding: label, as: UTF8.self))\""
             case .id(let id): "the ID \(Hex.text(id))"
             }
-        }
-
-        func precedes(_ one: Object, _ other: Object) -> Bool {
-            if case .label = self, one.hasOwnLabel != other.hasOwnLabel { return other.hasOwnLabel }
-            return (one.creationTime ?? "", one.keyID.text) < (other.creationTime ?? "", other.keyID.text)
         }
     }
 
@@ -72,7 +67,7 @@ final class SharedNames: Sendable {
     func noteDestruction(of key: Object) {
         for name in key.isPrivateOrSecretKey ? Self.names(of: key) : [] {
             let rest = store.matching(name.template).filter { $0.objectClass == key.objectClass }
-            guard let next = rest.min(by: name.precedes) else { continue }
+            guard let next = rest.winner else { continue }
             Log.warning("\(name.text) now selects another key, \(next.keyID), which the destroyed one had hidden")
         }
     }
@@ -88,19 +83,29 @@ final class SharedNames: Sendable {
     private func choose(among keys: [Object], by name: Name, _ template: Template) -> Object? {
         guard keys.first?.objectClass == CKO_PUBLIC_KEY else {
             report(keys, name)
-            return keys.min(by: name.precedes)
+            return keys.winner
         }
-        let owner = store.matching(template.forPrivateHalf).min(by: name.precedes)
-        return keys.filter { owner == nil || $0.publicKeyInfo == owner?.publicKeyInfo }.min(by: name.precedes)
+        let owner = store.matching(template.forPrivateHalf).winner
+        return keys.filter { owner == nil || $0.publicKeyInfo == owner?.publicKeyInfo }.winner
     }
 
     /// A key pair that was imported twice is one key.
     private func report(_ keys: [Object], _ name: Name) {
         guard keys.count > 1, Set(keys.map { $0.publicKeyInfo ?? $0.handle.bytes }).count > 1,
-            let winner = keys.min(by: name.precedes), reported.withLock({ $0.insert(name).inserted })
+            let winner = keys.winner, reported.withLock({ $0.insert(name).inserted })
         else { return }
         Log.warning(
             "\(keys.count) keys have \(name.text), which selects \(winner.keyID). `kmsctl doctor` names the others")
+    }
+}
+
+extension [Object] {
+    /// One rule for labels and IDs, because a listing has only one order.
+    fileprivate var winner: Object? {
+        guard count > 1 else { return first }
+        let names = Set(lazy.filter { !$0.hasOwnLabel }.map(\.label))
+        return filter { !$0.hasOwnLabel || !names.contains($0.label) }
+            .min { ($0.creationTime ?? "", $0.keyID.text) < ($1.creationTime ?? "", $1.keyID.text) }
     }
 }
 

@@ -47,8 +47,10 @@ extension Token {
             specification.operations, prefix: ObjectSource.publicPrefix)
         {
             let shared = String(name.dropFirst(ObjectSource.publicPrefix.count))
-            let isSame = specification.attributes[shared] == value && ObjectSource.sharedNames.contains(shared)
-            if !isSame { specification.attributes[name] = value }
+            let ofPrivateKey = shared == "label" ? privateDraft[CKA_LABEL] : specification.attributes[shared]
+            if ofPrivateKey != value || !ObjectSource.sharedNames.contains(shared) {
+                specification.attributes[name] = value
+            }
         }
         specification.setGenerator(mechanism)
         let isApart = publicDraft.isToken != privateDraft.isToken

@@ -42,6 +42,12 @@ package enum ApprovalBody {
     package static func digest(
         of operation: String, _ body: JSONValue?, sha256: ([UInt8]) -> [UInt8]? = { _ in nil }
     ) -> String? {
+        if case .array(let batch)? = body {
+            let digests = batch.compactMap { digest(of: operation, $0, sha256: sha256) }
+            guard !digests.isEmpty else { return nil }
+            return "\(digests.count) in a batch: " + digests.prefix(8).joined(separator: ", ")
+                + (digests.count > 8 ? ", …" : "")
+        }
         guard operation.hasPrefix("/crypto/"), operation.prefix(while: { $0 != "?" }).hasSuffix("/sign"),
             let request = try? JSONDecoder().decode(SignRequest.self, from: JSONEncoder().encode(body))
         else { return nil }

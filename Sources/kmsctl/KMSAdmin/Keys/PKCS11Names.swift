@@ -45,6 +45,8 @@ struct PKCS11Names {
         if let id, !id.isEmpty, !isNamedByLabel || storedID != nil && (decrypts || isOwnID) {
             uri += ";id=" + id.map { "%" + Hex.text([$0]).uppercased() }.joined()
         } else {
+            // The label of such a key may select another one.
+            guard isNamedByLabel || type != "secret-key" else { return }
             uri += ";object=\(PercentCoding.encode(stored ?? Array(name.utf8)))"
         }
         uri += ";type=\(type)"

@@ -41,22 +41,28 @@ extension Diagnosis {
         let keys = objects.filter { $0.type.category == .secretKey || $0.type.isAsymmetric && !$0.isPublicOnly }
             .sorted { ($0.creationTime ?? "", $0.id.text) < ($1.creationTime ?? "", $1.id.text) }
         let byID = Dictionary(grouping: keys) { $0.attributes["id"] ?? [] }
-        let namedFirst =
-            keys.filter { $0.label == Array($0.name.utf8) } + keys.filter { $0.label != Array($0.name.utf8) }
-        let byLabel = Dictionary(grouping: namedFirst) { [$0.type.isAsymmetric ? 1 : 0] + $0.label }
+        let byLabel = Dictionary(grouping: keys) { [$0.type.isAsymmetric ? 1 : 0] + $0.label }
         let shared =
-            byID.filter { !$0.key.isEmpty }.values.map { ("CKA_ID", $0, "`pkcs11-tool --label LABEL --set-id ID`") }
-            + byLabel.filter { $0.key.count > 1 }.values.map { ("label", $0, "`p11tool --set-label`") }
-        for (kind, rivals, command) in shared.sorted(by: { ($0.0, $0.1[0].name) < ($1.0, $1.1[0].name) }) {
+            byID.filter { !$0.key.isEmpty }.values.map { ("CKA_ID", $0) }
+            + byLabel.filter { $0.key.count > 1 }.values.map { ("label", $0) }
+        for (kind, group) in shared.sorted(by: { ($0.0, $0.1[0].name) < ($1.0, $1.1[0].name) }) {
+            // As in the module, a key that has its label as its name hides the others with that label.
+            let names = Set(group.map { Array($0.name.utf8) })
+            let isLoser = { (key: KeyDescription) in key.label != Array(key.name.utf8) && names.contains(key.label) }
+            let rivals = group.filter { !isLoser($0) } + group.filter(isLoser)
             // One key can have several names, or be imported twice.
             let first = rivals[0]
             let hidden = rivals.dropFirst().filter { first.publicKey == nil || $0.publicKey != first.publicKey }
-            guard !hidden.isEmpty else { continue }
+            guard let next = hidden.first else { continue }
+            let type = next.type.isAsymmetric ? "privkey" : "secrkey"
+            let change =
+                kind == "label" ? "p11tool --set-label" : "pkcs11-tool --type \(type) --label LABEL --set-id ID"
             warn(
                 .list, slot: slot.label, subject: first.name,
                 "these keys have the same \(kind), which selects only the first: "
                     + Output.firstFew([first.name] + hidden.map(\.name)),
-                remedy: "Delete the keys that you do not need, or give each its own with \(command).")
+                remedy: "Delete those that you do not need. To give one its own, run "
+                    + "`kmsctl key update NAME --manageable`, and then `\(change)`.")
         }
     }
 

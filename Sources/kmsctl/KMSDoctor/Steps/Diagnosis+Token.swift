@@ -126,7 +126,8 @@ extension Diagnosis {
                 try Self.sign(key, slot, backend, isRequired: isRequired)
             }
         }
-        if names.isEmpty, steps.suffix(wanted.count).allSatisfy({ $0.state == .skipped }) {
+        let hasKeyThatWaits = slot.approvalWait.isEnabled && wanted.contains { !$0.isPublicOnly }
+        if names.isEmpty, !hasKeyThatWaits, steps.suffix(wanted.count).allSatisfy({ $0.state == .skipped }) {
             guard slot.label != scratchSlot else {
                 needsScratchKey = true
                 return skip(

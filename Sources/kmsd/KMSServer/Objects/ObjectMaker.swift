@@ -55,6 +55,7 @@ struct ObjectMaker: Sendable {
             let leftover = try KeyStore.freeName(for: record.object, by: draft.principal, in: db)
             if let leftover { changes += ", and renamed the leftover public key to \(leftover.object.quotedLabel)" }
             try KeyStore.insert(record, in: db)
+            try KeyStore.checkLabel(ofNew: record.object, in: db)
             try KeyStore.checkID(of: record.object, in: db)
             return (leftover?.kid, event(verb, detail + changes, record.object, draft, context))
         }

@@ -104,6 +104,16 @@ package enum ApprovalStore {
             arguments: [record.status.rawValue, try StoredJSON.text(record), record.id])
     }
 
+    /// After a restore, a request may have been denied or run since the backup, so it needs new votes.
+    package static func withdrawAllVotes(in db: Database) throws {
+        let sql = "SELECT attributes FROM approval_request WHERE started_at IS NULL AND status <> 'DENIED'"
+        for var record in try String.fetchAll(db, sql: sql).map(record) where !record.approvers.isEmpty {
+            record.approvers = []
+            record.status = .pending
+            try update(record, in: db)
+        }
+    }
+
     /// - Returns: whether this was the first start.
     package static func start(_ id: String, in db: Database) throws -> Bool {
         try db.execute(

@@ -6,7 +6,8 @@ internal import KMSModel
 
 // The names by which PKCS#11 programs find a key.
 extension KeyStore {
-    /// Refuses a CKA_ID that another private or secret key of the group has. Clients check that too, but they can race.
+    /// Refuses a CKA_ID that another private or secret key has. Clients check that too, but they can race, and they do not
+    /// see the other groups of other apps.
     ///
     /// - Parameter old: the object before a change. A duplicate that is stored already may keep its ID.
     package static func checkID(of object: Sobject, since old: Sobject? = nil, in db: Database) throws {
@@ -14,18 +15,45 @@ extension KeyStore {
             let holder = try rival(forIDOf: object, in: db)
         else { return }
         throw KMSError.conflict(
-            "The key \(holder.quotedLabel) of this group has the same CKA_ID; choose another ID, or delete that key first"
-        )
+            "\(title(of: holder, beside: object)) has the same CKA_ID; choose another ID, or delete that key first")
     }
 
-    /// Another key of the object's group that has its chosen CKA_ID.
+    /// Refuses a name that another key has as its label, because the label would then select the new key.
+    package static func checkLabel(ofNew object: Sobject, in db: Database) throws {
+        guard object.isPrivateOrSecretKey, object.links?.replaced == nil, let name = object.name else { return }
+        let holders = try neighbors(
+            of: object, where: "kid IN (SELECT kid FROM sobject_metadata WHERE key = ? AND value IN (?, ?))",
+            [PKCS11Metadata.label, name, PercentCoding.encode(name.utf8)], in: db)
+        guard let holder = holders.first(where: { $0.objType.isAsymmetric == object.objType.isAsymmetric }) else {
+            return
+        }
+        throw KMSError.conflict(
+            "\(title(of: holder, beside: object)) has this name as its PKCS#11 label; choose another name")
+    }
+
+    /// Names the holder only within its group, which the caller can read.
+    package static func title(of holder: Sobject, beside object: Sobject) -> String {
+        holder.groupID == object.groupID
+            ? "The key \(holder.quotedLabel)" : "A key in another group of one of this group's apps"
+    }
+
+    /// The other private and secret keys that an app can have on one token with the object.
+    private static func neighbors(
+        of object: Sobject, where condition: String, _ arguments: StatementArguments, in db: Database
+    ) throws -> [Sobject] {
+        let sql = """
+            SELECT kid FROM sobject WHERE \(condition) AND kid <> ? AND (+group_id = ? OR +group_id IN (
+                SELECT other.group_id FROM app_group AS own JOIN app_group AS other USING (app_id) WHERE own.group_id = ?))
+            """
+        return try String.fetchAll(db, sql: sql, arguments: arguments + [object.kid, object.groupID, object.groupID])
+            .compactMap { try find(kid: $0, account: object.acctID ?? "", in: db)?.object }
+            .filter(\.isPrivateOrSecretKey)
+    }
+
+    /// Another key that has the object's chosen CKA_ID.
     package static func rival(forIDOf object: Sobject, in db: Database) throws -> Sobject? {
         guard let id = object.chosenID else { return nil }
-        let kids = try String.fetchAll(
-            db, sql: "SELECT kid FROM sobject WHERE pkcs11_id = ? AND +group_id = ? AND kid <> ?",
-            arguments: [Data(id), object.groupID, object.kid])
-        let holders = try kids.compactMap { try find(kid: $0, account: object.acctID ?? "", in: db)?.object }
-            .filter(\.isPrivateOrSecretKey)
+        let holders = try neighbors(of: object, where: "pkcs11_id = ?", [Data(id)], in: db)
         // A rotation passes the ID on only if its request says so.
         let relatives = [object.links?.copiedFrom, object.links?.replaced, object.links?.replacement]
         let isSameKey = holders.contains {

@@ -9,7 +9,7 @@ import pytest
 from clients.quorum import SETTINGS, Quorum
 from kmsd_checks.verification import verify_message
 from module_host import PRIVATE, ModuleHost
-from processes import output_of
+from processes import output_of, run
 
 MESSAGE = b"release 1.0"
 DIGEST = "SHA256 " + hashlib.sha256(MESSAGE).hexdigest()
@@ -63,6 +63,15 @@ def test_a_denial_is_shown_although_the_log_is_a_file(own, people, pair, tmp_pat
         people.vote(request, "approve", "deny")
     text = output_of(program.result())
     assert "waiting up to 300 s" in text and "was denied" in text and "(0x200)" in text
+
+
+def test_doctor_accepts_a_key_that_waits(kms, own, pair):
+    configure(own, SETTINGS.format(1))
+    key_file = own.file("key", own.token.pin.encode())
+    key_file.chmod(0o600)
+    assert "signs only after an approval" in output_of(
+        run(kms.binaries.kmsctl, "doctor", "--api-key-file", key_file, env=own.env)
+    )
 
 
 def test_a_timeout_withdraws_the_request(own, people, pair):

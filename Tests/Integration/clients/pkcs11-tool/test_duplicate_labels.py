@@ -2,6 +2,7 @@
 """If keys share a label or an ID, each program gets the same one."""
 
 import base64
+import re
 import time
 from datetime import datetime
 
@@ -52,6 +53,17 @@ def test_a_new_pair_replaces_a_deleted_private_key(kms, own):
     assert public_key(own, "--label", "old vault") == old
 
 
+def test_a_third_key_does_not_take_the_label(kms, own):
+    for id in ("01", "02"):
+        own.generate_key("AES:32", "thrice", id)
+    own.login("--delete-object", "--type", "secrkey", "--id", "01")
+    own.login("--keygen", "--key-type", "AES:32", "--label", "thrice")
+    keys = [kms.json("key", "show", key["name"]) for key in kms.json("key", "list") if key["name"].startswith("thrice")]
+    assert "thrice" not in [key["name"] for key in keys]
+    # No URI would select the key without an ID.
+    assert sorted(key.get("pkcs11_uri", "").partition(";")[2] for key in keys) == ["", "id=%02;type=secret-key"]
+
+
 def test_stored_duplicates(kms, own, tmp_path):
     """An app in two groups can see one ID twice. The older key decrypts, and doctor names both."""
     app = base64.b64decode(own.token.pin).decode().partition(":")[0]
@@ -66,11 +78,22 @@ def test_stored_duplicates(kms, own, tmp_path):
         group = kms.json("group", "create", name)["group_id"]
         kms.run_kmsctl("key", "generate", name, "--type", "aes", "--id", "10", "--group", name)
         kms.ask("PATCH", f"/sys/v1/apps/{app}", {"add_groups": [group]})
+    twin = kms.run_kmsctl("key", "generate", "twin", "--type", "aes", "--id", "10", "--group", "newer-1", check=False)
+    assert "this --id belongs to newer-1" in output_of(twin)
     assert own.output("--decrypt", *cbc, ciphertext) == bytes(32)
     key_file = own.file("key", own.token.pin.encode())
     key_file.chmod(0o600)
-    doctor = run(kms.binaries.kmsctl, "doctor", "--api-key-file", key_file, env=own.env, check=False)
-    assert "the same CKA_ID, which selects only the first: older, newer-" in output_of(doctor)
+
+    def doctor() -> str:
+        return output_of(run(kms.binaries.kmsctl, "doctor", "--api-key-file", key_file, env=own.env, check=False))
+
+    diagnosis = doctor()
+    assert "the same CKA_ID, which selects only the first: older, newer-" in diagnosis
+    update, change = re.search(r"`kmsctl (key update .*?)`, and then\s+`pkcs11-tool (.*?)`", diagnosis).groups()
+    for number in "123":
+        kms.run_kmsctl(*update.replace("NAME", f"newer-{number}").split())
+        own.login(*change.replace("LABEL", f"newer-{number}").replace("ID", f"2{number}").split())
+    assert "the same CKA_ID" not in doctor()
 
 
 def public_key(tool: TokenTool, *selector: str) -> bytes:

@@ -107,7 +107,7 @@ def test_from_the_build_folder_to_the_permanent_setup(reader, pebble):
     site = "/etc/nginx/conf.d/www.conf"
     assert 'no private key "typo"' in reader.shell(f"sed -i s/label_www/label_typo/ {site}; ! kmsctl doctor")
     reader.shell(f"sed -i s/label_typo/label_www/ {site}")
-    assert "www has the same --id" in reader.shell("! kmsctl key generate twin --type ec --id 01 --group web")
+    assert "this --id belongs to www" in reader.shell("! kmsctl key generate twin --type ec --id 01 --group web")
 
     # After a boot, NGINX can start before the KMS.
     reader.shell("systemctl stop nginx kmsd; ! systemctl start nginx")

@@ -66,7 +66,8 @@ export async function tokenNames(object) {
   const decrypts = object.key_ops.some((one) => ["DECRYPT", "UNWRAPKEY", "AGREEKEY"].includes(one));
   const id = !isNamedByLabel || (decrypts && storedId) ? tokenId : null;
   const selector = id?.length ? `id=${Array.from(id, escaped).join("")}` : `object=${label}`;
-  const uri = `pkcs11:token=Fortanix%20Token;${selector};type=${uriType(object)}`;
+  const isAmbiguous = !isNamedByLabel && !id?.length && uriType(object) === "secret-key";
+  const uri = isAmbiguous ? "" : `pkcs11:token=Fortanix%20Token;${selector};type=${uriType(object)}`;
   return { label: new TextDecoder().decode(Uint8Array.from(labelBytes)), id: hex(Uint8Array.from(tokenId ?? [])), uri, isNamedByLabel };
 }
 

@@ -8,7 +8,7 @@ import { tokenNames } from "./names.js";
 export async function tokenPanel(object) {
   const { label, id, uri } = await tokenNames(object);
   return panel("PKCS#11",
-    facts([["Label", h("code", {}, label)], ["CKA_ID", id && h("code", {}, id)], ["URI", h("code", {}, uri)]]),
+    facts([["Label", h("code", {}, label)], ["CKA_ID", id && h("code", {}, id)], ["URI", uri && h("code", {}, uri)]]),
     h("div", { class: "actions" }, copyButton("Copy label", () => label, "small"),
-      id && copyButton("Copy CKA_ID", () => id, "small"), copyButton("Copy URI", () => uri, "small")));
+      id && copyButton("Copy CKA_ID", () => id, "small"), uri && copyButton("Copy URI", () => uri, "small")));
 }

@@ -115,8 +115,8 @@ struct DeletionController {
         guard let rival = try KeyStore.rival(forIDOf: object, in: db) else { return }
         guard isRenamed else {
             throw KMSError.conflict(
-                "The key \(rival.quotedLabel) has this key's CKA_ID now; delete that one, or use `kmsctl key restore "
-                    + "--as NAME`, which restores the key without that ID")
+                "\(KeyStore.title(of: rival, beside: object)) has this key's CKA_ID now; delete that one, or use "
+                    + "`kmsctl key restore --as NAME`, which restores the key without that ID")
         }
         object.customMetadata = object.metadataWithoutID
     }
