@@ -144,7 +144,8 @@ def fingerprint(certificate) -> bytes:
 def test_a_secret_key_can_decrypt(kms, nss, tool):
     """NSS's template names only CKA_ENCRYPT and CKA_SIGN."""
     token = ("-h", nss.token.label, "-f", nss.password_file)
-    nss.run("symkeyutil", *token, "-K", "-t", "aes", "-s", "32", "-n", "nss-data", "-i", "0x0a")
+    nss.run("symkeyutil", *token, "-K", "-t", "aes", "-s", "32", "-n", "nss-data")
+    tool.login("--type", "secrkey", "--label", "nss-data", "--set-id", "0a")
     cbc = ("--mechanism", "AES-CBC", "--iv", "00" * 16, "--id", "0a", "--input-file")
     ciphertext = tool.file("ciphertext", tool.output("--encrypt", *cbc, tool.file("plain", bytes(32))))
     assert tool.output("--decrypt", *cbc, ciphertext) == bytes(32)

@@ -120,9 +120,10 @@ def test_private_data_is_hidden_before_login(own):
 
 @pytest.mark.parametrize("kind", ["privkey", "pubkey", "secrkey", "cert"])
 def test_ids_change(own, authority, kind):
-    pair = own.generate_pair("EC:prime256v1", "moved", "d1")
-    own.certify(pair, authority)
-    own.generate_key("AES:16", "moved", "d1")
+    if kind == "secrkey":
+        own.generate_key("AES:16", "moved", "d1")
+    else:
+        own.certify(own.generate_pair("EC:prime256v1", "moved", "d1"), authority)
     own.login("--set-id", "d2e3f4", "--type", kind, "--id", "d1")
     text = own.listed(kind)
     assert "ID:         d2e3f4" in text and "ID:         d1\n" not in text, text
@@ -140,7 +141,7 @@ def test_a_key_signs_under_its_new_id(own):
 def test_deletion(own, authority, kind):
     """What is deleted is gone, the rest is not, and it cannot be deleted twice."""
     own.certify(own.generate_pair("EC:prime256v1", "doomed", "e1"), authority)
-    own.generate_key("AES:16", "doomed", "e1")
+    own.generate_key("AES:16", "doomed", "e3")
     own.login("--write-object", own.file("d", b"x"), "--type", "data", "--label", "doomed")
     own.generate_pair("EC:prime256v1", "other", "e2")
     delete = ["--delete-object", "--type", kind, "--label", "doomed"]

@@ -36,10 +36,10 @@ def rsa_pair(session, bits=2048, **options):
     return public, private, serialization.load_der_public_key(encode_rsa_public_key(public))
 
 
-def ec_pair(session, curve="secp256r1", **options):
+def ec_pair(session, curve="secp256r1", id=None, **options):
     parameters = {Attribute.EC_PARAMS: encode_named_curve_parameters(curve)}
     domain = session.create_domain_parameters(KeyType.EC, parameters, local=True)
-    public, private = domain.generate_keypair(label="ec", id=b"\x02", store=True, **options)
+    public, private = domain.generate_keypair(label="ec", id=id or os.urandom(8), store=True, **options)
     return public, private, serialization.load_der_public_key(encode_ec_public_key(public))
 
 
@@ -309,7 +309,7 @@ def check_digests_and_random(session):
 
 def check_objects(session):
     """Found by what they are, changed, copied, and gone when destroyed."""
-    _, private, _ = ec_pair(session)
+    _, private, _ = ec_pair(session, id=b"\x02")
     assert [key.label for key in session.get_objects({Attribute.CLASS: ObjectClass.PRIVATE_KEY})] == ["ec"]
     assert session.get_key(object_class=ObjectClass.PRIVATE_KEY, label="ec", id=b"\x02").id == b"\x02"
     refuses(pkcs11.NoSuchKey, session.get_key, label="nobody")
