@@ -115,7 +115,9 @@ int signing_explain(const struct signing_request *request, const struct signing_
         case CKR_KEY_FUNCTION_NOT_PERMITTED:
             return raise_error(
                 provider, ERROR_SIGNATURE,
-                "signing is not permitted: the key needs the operation SIGN, and must be enabled and active");
+                "signing is not permitted: the key needs the operation SIGN or an approval, or is not enabled and"
+                " active; the module's log says which");
+        case CKR_FUNCTION_REJECTED: return raise_error(provider, ERROR_SIGNATURE, "the signature was not approved");
         case CKR_KEY_HANDLE_INVALID:
             return raise_error(
                 provider, ERROR_SIGNATURE, "the key is no longer available; `kmsctl key list` shows the keys");

@@ -32,8 +32,25 @@ extension Diagnosis {
             }
             return (keys, Self.summary(keys))
         }
-        warnAboutSharedNames(among: listed ?? [], slot)
+        if let listed { warnAboutSharedNames(among: withNamesOfPrograms(listed, slot, backend), slot) }
         return listed
+    }
+
+    /// The listing with the labels and IDs that `object_dir` has.
+    private mutating func withNamesOfPrograms(
+        _ listed: [KeyDescription], _ slot: Configuration.Slot, _ backend: any Backend
+    ) -> [KeyDescription] {
+        guard let folder = slot.objectDirectory else { return listed }
+        do {
+            let keys = SlotKeys(backend, of: slot) { _ in }
+            return try SlotObjects(backend, of: slot, keys: keys, context: ToolContext.get())
+                .list(matching: KeyQuery(), deadline: slot.deadline)
+        } catch {
+            warn(
+                .list, slot: slot.label, subject: folder, "the IDs in \(folder) could not be compared",
+                remedy: "Check that this user can read it.")
+            return listed
+        }
     }
 
     /// Names the keys that the module hides behind another one with the same ID or label.
@@ -57,12 +74,13 @@ extension Diagnosis {
             let type = next.type.isAsymmetric ? "privkey" : "secrkey"
             let change =
                 kind == "label" ? "p11tool --set-label" : "pkcs11-tool --type \(type) --label LABEL --set-id ID"
+            let isLocked = slot.objectDirectory == nil && !hidden.allSatisfy { $0.operations.contains(.appManageable) }
+            let unlock = isLocked ? "`kmsctl key update NAME --manageable`, and then " : ""
             warn(
                 .list, slot: slot.label, subject: first.name,
                 "these keys have the same \(kind), which selects only the first: "
                     + Output.firstFew([first.name] + hidden.map(\.name)),
-                remedy: "Delete those that you do not need. To give one its own, run "
-                    + "`kmsctl key update NAME --manageable`, and then `\(change)`.")
+                remedy: "Delete those that you do not need. To give one its own, run \(unlock)`\(change)`.")
         }
     }
 

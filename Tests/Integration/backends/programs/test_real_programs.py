@@ -2,6 +2,7 @@
 
 import re
 import secrets
+import shutil
 import subprocess
 from contextlib import contextmanager
 
@@ -147,3 +148,22 @@ def test_a_failed_creation_leaves_no_key(backend, configure, tmp_path):
     nss = NSSDatabase(configure(), tmp_path)
     result = nss.on_token(*"-S -x -n mine -s CN=nss -t ,, -k ec -q nistp256 -z".split(), nss.noise, check=False)
     assert result.returncode and "object_dir" in output_of(result), (kind(backend), output_of(result))
+
+
+@pytest.mark.parametrize("backend", ["openbao"], indirect=True)
+def test_doctor_names_an_id_that_two_programs_gave_at_once(binaries, token, tmp_path):
+    id, objects, aside = secrets.token_hex(4), tmp_path / "objects", tmp_path / "aside"
+
+    def generate(label):
+        names = ("--label", f"{label}-{id}", "--id", id, "pkcs11:token=Backend")
+        p11tool(token, "--generate-privkey=ecdsa", "--curve=secp256r1", "--mark-sign", *names)
+
+    generate("one")
+    objects.rename(aside)
+    objects.mkdir()
+    generate("two")
+    shutil.copytree(aside, objects, dirs_exist_ok=True)
+    diagnosis = output_of(run(binaries.kmsctl, "doctor", env=token.env, check=False))
+    for label in ("one", "two"):
+        p11tool(token, "--delete", f"pkcs11:object={label}-{id}")
+    assert "the same CKA_ID" in diagnosis and "--manageable" not in diagnosis, diagnosis

@@ -186,6 +186,8 @@ class Fault:
     is_connection: bool = False
     # While it lasts, only the module's timeout ends a call.
     needs_timeout: bool = False
+    # It looks like a connection that the server was closing, so a creation is sent again, and meets its own name.
+    is_resent: bool = False
     # What each operation returns while only the first of two endpoints has the fault; None: the same as with one.
     with_another: str | dict[str, str] | None = None
     operations: list[str] = field(default_factory=lambda: list(OPERATIONS))
@@ -217,7 +219,7 @@ FAULTS = {
     "certificate of a foreign authority": Fault(present("foreign"), is_connection=True, with_another="OK"),
     "self-signed certificate": Fault(present("self-signed"), is_connection=True, with_another="OK"),
     "reset in the answer": Fault(reset, once=REPEATED, with_another=REPEATED),
-    "reset before the answer": Fault(reset_before_the_answer, once=REPEATED, with_another=REPEATED),
+    "reset before the answer": Fault(reset_before_the_answer, once=REPEATED, with_another=REPEATED, is_resent=True),
     "silence after the request": Fault(stay_silent, needs_timeout=True, with_another=REPEATED),
     "one byte a second": Fault(trickle, needs_timeout=True, with_another=REPEATED),
     "401": Fault(

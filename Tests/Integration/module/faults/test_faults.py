@@ -142,7 +142,8 @@ def test_fault(examinations, site, name, bound):
         if expected := fault.expected_once(operation):
             value, sent = record.once[operation]
             assert value == expected, f"{operation}, once\n{shown}"
-            assert expected == "OK" or operation != "generate" or sent == 1, f"{operation} was sent {sent} times"
+            if expected != "OK" and operation == "generate":
+                assert sent == 1 + fault.is_resent, f"{operation} was sent {sent} times"
     assert [one for one in record.healed if one[1] != "OK"] == [], shown
     assert record.elsewhere == record.over_bad_connections == 0
     assert record.sockets == 0

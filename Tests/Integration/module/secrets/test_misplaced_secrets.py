@@ -121,6 +121,9 @@ OTHERS = """
     max_concurrent_requests_per_slot max_signatures_per_second metadata_server min_tls_version mount namespace no_proxy
     pinned_public_keys profile protection_level proxy read_tags region retry_timeout_millis session_keys sts_endpoint
     tenant_id tls_server_name verify_signatures fallback rsa_padding
+    exact_key_ops fake_rsa_x9_31_keygen_support quorum_approval.wait_for_quorum_approval.enabled
+    quorum_approval.wait_for_quorum_approval.poll_interval_secs
+    quorum_approval.wait_for_quorum_approval.max_wait_for_secs
     log.counters_dir log.counters_interval log.file log.format log.level log.slow_call_millis log.stderr log.system
     log.system_socket
     audit.archive_days audit.archive_megabytes audit.database_megabytes audit.flush audit.keep_days

@@ -57,9 +57,11 @@ def test_a_pin_that_names_the_configuration_of_another_endpoint(machine):
     file = machine.configure({"api_endpoint": machine.own.url, "api_key": API_KEY}, name="production.conf")
     machine.configure({"api_endpoint": machine.other.url})
     assert "set KMS_PKCS11_CONF to that file" in machine.log_in(f"file:{file}")
-    assert "is not sent to" in machine.run(machine.binaries.kmsctl, "key", "list", "--api-key-file", file)
     assert "is not sent to" in machine.log_in(FORTANIX_API_KEY=f"file:{file}")
     assert machine.recipients() == set()
+    # kmsctl takes the endpoint from that file too.
+    machine.run(machine.binaries.kmsctl, "key", "list", "--api-key-file", file)
+    assert machine.recipients() == {"own"}
     machine.log_in(f"file:{file}", KMS_PKCS11_CONF=str(file))
     assert machine.recipients() == {"own"}
 
