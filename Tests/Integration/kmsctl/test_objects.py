@@ -116,7 +116,7 @@ def test_generate(admin, kms, name, arguments, size, curve):
     key = admin.done("key", "generate", name, *arguments, "--group", kms.group, "--id", "00:fF61", "--json").json
     assert (key["key_size"], key.get("elliptic_curve"), key["id"]) == (size, curve, "00ff61")
     assert key["origin"] == "FortanixHSM" and key["never_exportable"] and not key["public_only"]
-    assert key["pkcs11_uri"] == f"pkcs11:token=Fortanix%20Token;object={name};id=%00%FF%61;type=private"
+    assert key["pkcs11_uri"] == f"pkcs11:token=Fortanix%20Token;object={name};type=private"
     assert key["nginx"] == f"ssl_certificate_key engine:pkcs11:label_{name};"
     text = admin.done("key", "show", key["kid"]).out
     assert key["nginx_store"] == f'ssl_certificate_key "store:{key["pkcs11_uri"]}";'

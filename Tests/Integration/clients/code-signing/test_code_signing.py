@@ -136,7 +136,7 @@ def test_two_people_approve_a_release(binaries, tmp_path):
         administrator(policy + settings)
         signing = pool.submit(build.run_section, "Windows programs")
         pending = partial(administrator, "kmsctl approval list --status pending", KMSCTL_SESSION=session)
-        (request,) = wait_until(lambda: set(re.findall(r"[0-9a-f-]{36}", pending())), "the request", interval=0.5)
+        (request,) = wait_until(lambda: set(re.findall(r"\w{8}-[\w-]{27}", pending())), "the request", interval=0.5)
         for session in sessions.values():
             assert not signing.done()
             shown = administrator(vote.replace("ID", request), KMSCTL_SESSION=session)
