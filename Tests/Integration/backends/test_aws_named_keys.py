@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from clients.pkcs11_tool import PKCS11Tool
-from clients.reference_pem import reference_uri
+from clients.reference_pem import reference_uri, write_reference
 from clients.tls_client import both_versions, visit
 from kms import toml
 from module_host import PRIVATE, ModuleHost
@@ -135,9 +135,9 @@ def test_nginx_with_keys_and_references(aws, site, configure, engine, binaries, 
 
 
 def test_an_older_reference_with_keys(aws, site, configure, engine, binaries, authority, tmp_path):
-    """The reference was written without `keys`, so it has the CKA_ID of the tag."""
+    """0.6.0 wrote the reference without `keys`, so it has the CKA_ID of the tag."""
     file = reference(binaries, configure(), "www", tmp_path / "www.key")
-    assert "id=%0A%0B" in reference_uri(file)
+    write_reference(reference_uri(file).replace("object=www;", "object=www;id=%0A%0B;"), file)
     aws.account.policy = policy(ONE_KEY, site["www"])
     env = configure(keys=["www"]) | engine
     assert requests_of_a_check(aws, authority, env, tmp_path, "ssl_engine kms;", {site["www"]: file}) <= 10

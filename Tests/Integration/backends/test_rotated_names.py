@@ -37,24 +37,25 @@ def sign_with_each_program(binaries, environment, pin, label, folder, *key_ids):
 def test_an_id_stays_with_its_key(binaries, kms, module_env, tmp_path, server):
     """DSM is a mock."""
     name, key_id = f"stays-{server}", {"kmsd": "01", "dsm": "02"}[server]
+    secret_id = key_id + "ae"
     with DSMProxy(kms) if server == "dsm" else nullcontext() as proxy:
         environment = module_env | {"FORTANIX_API_ENDPOINT": (proxy or kms).url}
         with ModuleHost(binaries.module, environment, tmp_path / "log") as host:
             host.login(pin=kms.api_key)
             cbc = {"mechanism": "CKM_AES_CBC", "iv": "00" * 16}
             sealed = host.cipher(
-                verb="encrypt", key=host.generate(label=f"{name}-aes", id=key_id), data="ab" * 16, **cbc
+                verb="encrypt", key=host.generate(label=f"{name}-aes", id=secret_id), data="ab" * 16, **cbc
             )
             public_key = host.read(key=host.generate_pair(label=name, id=key_id)[1], names=["CKA_PUBLIC_KEY_INFO"])
         for key in (name, f"{name}-aes") * 2:
             run(binaries.kmsctl, "key", "rotate", key, "--yes", "--api-key-file", kms.api_key_file, env=environment)
         with ModuleHost(binaries.module, environment, tmp_path / "log") as host:
             host.login(pin=kms.api_key)
-            (secret,), (private,) = (host.find(id=key_id, kind=one) for one in (SECRET, PRIVATE))
+            (secret,), (private,) = host.find(id=secret_id, kind=SECRET), host.find(id=key_id, kind=PRIVATE)
             assert host.cipher(verb="decrypt", key=secret, data=sealed, **cbc) == "ab" * 16
             assert host.read(key=private, names=["CKA_PUBLIC_KEY_INFO"]) == public_key
             assert host.find(label=name, id=key_id, kind=PRIVATE) == [private] != host.find(label=name, kind=PRIVATE)
-            assert host.find(label=f"{name}-aes", id=key_id) == [secret]
+            assert host.find(label=f"{name}-aes", id=secret_id) == [secret]
     assert proxy is None or proxy.violations == []
 
 

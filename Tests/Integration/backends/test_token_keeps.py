@@ -217,7 +217,7 @@ def test_a_kms_with_fixed_usages_says_so(binaries, backend, tmp_path):
     kmsctl = Manager(binaries, backend, tmp_path / "kmsctl")
     kmsctl.generate("fixed")
     assert "Generate another key" in kmsctl("key", "update", "fixed", "--add-operations", "DECRYPT", code=1)
-    assert "requires Fortanix DSM or kmsd" in kmsctl("key", "update", "fixed", "--manageable", code=2)
+    assert "requires kmsd" in kmsctl("key", "update", "fixed", "--manageable", code=2)
 
 
 def test_an_administrator_makes_a_key_manageable(kms):

@@ -62,7 +62,7 @@ site list --group shop --state none
 status --quiet --state none
 key disable a --yes --all-versions
 key enable a --all-versions
-key update a --add-operations VERIFY --no-export --yes
+key update a --no-export --yes
 key update pss --manageable
 key update pss --add-operations DECRYPT
 key rotate a --yes

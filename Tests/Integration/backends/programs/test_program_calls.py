@@ -49,13 +49,14 @@ def test_deleting_a_pair(start, configure, order):
 @pytest.mark.parametrize("backend", ["fortanix"], indirect=True)
 @pytest.mark.parametrize("destroyed", [(0, 1), (1, 0), (1,)], ids=["public first", "private first", "only private"])
 def test_a_destroyed_pair_can_be_restored(binaries, backend, start, configure, tmp_path, destroyed):
-    label = f"pair-{uuid.uuid4().hex[:8]}"
-    pair = (host := start(configure())).generate_pair(label=label, id="de1e")
+    id = uuid.uuid4().hex[:8]
+    label = f"pair-{id}"
+    pair = (host := start(configure())).generate_pair(label=label, id=id)
     for half in destroyed:
         host.destroy(key=pair[half])
     assert start(configure()).find(label=label, kind=PRIVATE) == []
     Manager(binaries, backend, tmp_path / "kmsctl")("key", "restore", label)
-    assert sorted(start(configure()).find(label=label, id="de1e")) == sorted(pair)
+    assert sorted(start(configure()).find(label=label, id=id)) == sorted(pair)
 
 
 def test_attributes_outlive_the_process(start, token, tmp_path):

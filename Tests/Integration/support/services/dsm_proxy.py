@@ -151,7 +151,7 @@ class _Connection(BaseHTTPRequestHandler):
         if label == "POST /sys/v1/plugins/*" and re.search(rb'"subject_key":\s*\{', body):
             raise Violation("Fortanix's plugin x509-ca takes only a name as subject_key")
         if label == "PATCH /crypto/v1/keys/*" and self.adds_operations(json.loads(body)):
-            return 400, "text/plain", b"Operations can only be removed from a security object"
+            raise Violation("operations can only be removed from a security object")
         target = re.sub(r"\bpkcs11_id=([^&]*)", stored_id_filter, self.path)
         if label == "DELETE /crypto/v1/keys/*" and "?" not in target:
             # DSM has no waiting period.
