@@ -59,7 +59,9 @@ def test_a_bought_certificate_and_its_backup(web):
     web.kms.prove_copy(web.folder / "backup")
     assert levels(web)["backup"] == "ok"
     run(web.binaries.kmsd, "backup", "--data", web.kms.data)
-    assert back_up(web, web.folder / "missing/backup") == "failure"
+    assert back_up(web, web.folder / "missing/backup") == "ok"
+    web.kms.fail_a_backup()
+    assert levels(web)["backup"] == "failure"
     assert "the last backup has failed" in output_of(status(web, "--quiet"))
     assert back_up(web, web.folder / "backup") == "ok"
     assert run(web.binaries.kmsd, "backup", "--data", web.kms.data, web.folder / "backup", check=False).returncode

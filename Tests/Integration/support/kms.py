@@ -155,6 +155,11 @@ class KMS(Server):
             answer = rest.ask(method, path, text, {"Content-Type": "application/json"})
         return answer.status, answer.text.encode()
 
+    def fail_a_backup(self):
+        """Runs `kmsd backup` with too little room for its file."""
+        limited = ("sh", "-c", 'trap "" XFSZ; ulimit -f 128; exec "$@"', "sh")
+        assert run(*limited, self.binaries.kmsd, "backup", "--data", self.data, check=False).returncode != 0
+
     def backup_findings(self) -> set[str]:
         """The kinds of status's findings about the backups, or "ok"."""
         return {finding.get("kind", "ok") for finding in self.ask("GET", "/sys/v1/backup")["findings"]}

@@ -53,7 +53,7 @@ def expiring_soon(visitor: Visitor):
 
 
 def test_a_failed_backup(visitor, kms, tmp_path):
-    assert run(kms.program, "backup", "--data", kms.data, tmp_path / "missing/backup", check=False).returncode != 0
+    kms.fail_a_backup()
     visitor.page.reload()
     expect(visitor.page.get_by_text("Backup: the last backup has failed.")).to_be_visible()
     expect(visitor.page.locator(".health .badge")).to_have_text("Needs attention")
