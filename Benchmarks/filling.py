@@ -20,7 +20,7 @@ def key(number: int) -> dict[str, object]:
         "name": f"key {number:06}",
         "obj_type": "EC",
         "elliptic_curve": "NistP256",
-        "custom_metadata": {"pkcs11-label": f"label {number}", "pkcs11-id": f"%{number % 256:02X}"},
+        "custom_metadata": {"pkcs11-label": f"label {number}", "pkcs11-id": f"id-{number}"},
     }
 
 
