@@ -17,11 +17,11 @@ struct ListFilterTests {
 
     private static func fill(_ kms: TestKMS, _ app: TestKMS.TestApp) async throws {
         for body in [
+            #"{"name":"L","obj_type":"HMAC","key_size":256,"custom_metadata":{"use":"mail","pkcs11-id":"%01%61"}}"#,
             #"{"name":"aes128","obj_type":"AES","key_size":128,"custom_metadata":{"use":"web","pkcs11-label":"L"}}"#,
             #"{"name":"aes256","obj_type":"AES","key_size":256,"enabled":false}"#,
             #"{"name":"ec","obj_type":"EC","elliptic_curve":"NistP256","state":"PreActive","key_ops":["SIGN"],"#
                 + #""description":"for signing"}"#,
-            #"{"name":"L","obj_type":"HMAC","key_size":256,"custom_metadata":{"use":"mail","pkcs11-id":"%01%61"}}"#,
         ] { _ = try await kms.key(body, app) }
     }
 

@@ -402,14 +402,16 @@ def test_a_foreign_state_is_as_a_damaged_one(parties):
 def test_lists_hold_nothing_foreign(parties):
     """By every filter, with counts, in every order and place."""
     owner, intruder = parties
-    secret = {"colour": f"secret {uuid.uuid4()}", "pkcs11-label": fresh(), "pkcs11-id": "%01"}
+    id = uuid.uuid4().hex
+    secret = {"colour": f"secret {uuid.uuid4()}", "pkcs11-label": fresh(), "pkcs11-id": id}
     body = KINDS["aes"] | {"name": fresh(), "custom_metadata": secret, "description": "secret"}
     target = owner.rest.expect(201, "POST", "/crypto/v1/keys", body).json()
     own = {one["kid"] for one in intruder.rest.expect(200, "GET", "/crypto/v1/keys").json()}
     assert own >= {intruder.aes["kid"], intruder.ec["kid"]}
     filters = [
         {"name": target["name"]}, {"group_id": owner.group}, {"creator": owner.id},
-        {"custom_metadata.colour": secret["colour"]}, {"pkcs11_label": secret["pkcs11-label"]}, {"pkcs11_id": "AQ=="},
+        {"custom_metadata.colour": secret["colour"]}, {"pkcs11_label": secret["pkcs11-label"]},
+        {"pkcs11_id": base64.b64encode(id.encode()).decode()},
         {"filter": {"kid": target["kid"]}}, {"filter": {"name": {"$in": [target["name"]]}}},
         {"filter": {"group_id": owner.group}}, {"filter": {"group_name": "owner"}}, {"filter": {"description": "secret"}},
         {"filter": {"creator_id": owner.id}}, {"filter": {"custom_attributes.colour": {"$gte": secret["colour"]}}},
