@@ -103,7 +103,7 @@ package struct BackupCopy {
                 .cannotCreate)
         }
         for backup in [checked.first { $0.verdict?.isAccepted == true }, latest].compactMap(\.self) {
-            let target = "\(folder)/\(backup.path.split(separator: "/").last ?? "")"
+            let target = place(for: backup)
             let present = BackupFile(target)
             if let present, present.content == backup.content, try present.isAuthentic(under: key) { continue }
             // With a wrong clock, another history can have a backup of the same name.
@@ -115,6 +115,17 @@ package struct BackupCopy {
         }
         return try BackupUpkeep(folder: folder, directory: directory, masterKey: masterKey, environment: environment)
             .run(after: latest)
+    }
+
+    /// The backup's own name, unless a copy under another master key has it: the saved key may open only that one.
+    private func place(for backup: BackupFile) -> String {
+        var path = "\(folder)/\(backup.path.split(separator: "/").last ?? "")"
+        var time = backup.time
+        while let present = BackupFile(path), present.content.masterKeyID != backup.content.masterKeyID {
+            time += 1
+            path = "\(folder)/kmsd-\(Timestamp(seconds: time))"
+        }
+        return path
     }
 
     private func makeRoom(for bytes: Int, _ key: BackupKey, _ onPrune: (String) -> Void) throws {

@@ -220,6 +220,23 @@ struct BackupCopyTests {
         #expect(BackupStatus.current(in: directory).oldKeyFiles == [replaced])
     }
 
+    @Test("a backup under an untested key does not replace a copy that has its name")
+    func sameNameAfterRotation() throws {
+        let directory = try TestDirectory.make()
+        defer { directory.remove() }
+        let first = try directory.copyBackup()
+        let before = TestFile(first).content
+        _ = try MasterKeyRotation(directory, from: .init()) { _ in .file }.run()
+        for file in try directory.automaticBackups { try FileManager.default.removeItem(atPath: file) }
+        // As after a step of the clock.
+        let name = directory.backups.path + first.dropFirst(Path.parent(of: first).count)
+        let new = try directory.backUp(clockOffset: -60).file
+        try FileManager.default.moveItem(atPath: new, toPath: name)
+        let copies = try (0..<2).map { _ in try directory.copyBackup() }
+        #expect(TestFile(first).content == before)
+        #expect(copies[0] != first && copies[0] == copies[1])
+    }
+
     /// The sealed credentials in a database or in a file of revocations.
     private static func boxes(in file: TestFile) throws -> [Data] {
         var lines = String(
