@@ -8,9 +8,9 @@ from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, Locator, Page, expect, sync_playwright
 
 from kms import KMS
+from kmsd_checks.people import PASSWORD
 from processes import PATIENCE
 
-PASSWORD = "correct horse battery staple"
 # Of a choice beside others the words have the frame, not the radio button under them.
 FOCUS_IS_VISIBLE = """(() => {
     const one = document.activeElement, seen = one.matches(".segments input") ? one.nextSibling : one;

@@ -3,8 +3,9 @@
 import base64
 import secrets
 
-from clients.browser import PASSWORD
 from kms import KMS
+
+PASSWORD = "correct horse battery staple"
 
 
 class Person:
