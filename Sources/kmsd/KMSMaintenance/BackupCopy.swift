@@ -51,7 +51,7 @@ package struct BackupCopy {
             if try schedule.isDue(at: environment.now()) { try backUp(nil) }
             return own.path
         } catch let error as StartError where error.cause != .data {
-            try backUp("\(folder)/kmsd-\(environment.now())")
+            try backUp(BackupFolder.file(in: folder, at: environment.now()))
             try BackupStatus.update(in: directory) { $0.hasFailed = true }
             return folder
         }
@@ -123,7 +123,7 @@ package struct BackupCopy {
         var time = backup.time
         while let present = BackupFile(path), present.content.masterKeyID != backup.content.masterKeyID {
             time += 1
-            path = "\(folder)/kmsd-\(Timestamp(seconds: time))"
+            path = BackupFolder.file(in: folder, at: Timestamp(seconds: time))
         }
         return path
     }

@@ -24,7 +24,9 @@ package struct BackupFolder: Sendable {
         }
     }
 
-    package func file(at time: Timestamp) -> String { "\(path)/kmsd-\(time)" }
+    package func file(at time: Timestamp) -> String { Self.file(in: path, at: time) }
+
+    package static func file(in folder: String, at time: Timestamp) -> String { "\(folder)/kmsd-\(time)" }
 
     /// Accesses the folder for work that must go on without it. After the timeout, `body` continues on its own thread.
     package func withTimeout<Value: Sendable>(seconds: Int = 3, _ body: @escaping @Sendable () throws -> Value) throws
