@@ -10,8 +10,8 @@ import traceback
 
 import pytest
 
-# How long one test may take in its child, in seconds.
-PATIENCE = 120.0
+# The seconds after which a child is taken to hang. That is before pytest's own timeout, which cannot show the child's stack.
+PATIENCE = 540.0
 SKIPPED, FAILED, PASSED = "skipped", "failed", "passed"
 
 
