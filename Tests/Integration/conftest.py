@@ -104,6 +104,13 @@ def kms(populated_kms, tmp_path_factory):
     server.stop()
 
 
+@pytest.fixture
+def empty_kms(binaries, tmp_path):
+    """A running kmsd for one test, with nothing in it."""
+    with running_kms(binaries, tmp_path / "kms") as server:
+        yield server
+
+
 @pytest.fixture(scope="module")
 def pebble(tmp_path_factory):
     with Pebble(tmp_path_factory.mktemp("acme") / "pebble") as ca:

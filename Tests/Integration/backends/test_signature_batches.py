@@ -10,9 +10,10 @@ from contextlib import suppress
 
 import pytest
 from backend_openbao import documented_policy
-from key_file_host import Host
 from managed import Manager, kind
+from server_group import ServerGroup
 from two_slots import Front
+from web_host import Host
 
 from clients.tls_client import get, reset
 from kms import toml
@@ -96,8 +97,8 @@ def is_served(client) -> bool:
 
 @pytest.fixture
 def server(binaries, nginx_module, backend, tmp_path):
-    with Server(binaries, nginx_module, backend, tmp_path) as server:
-        yield server
+    with ServerGroup(binaries, nginx_module, backend, tmp_path) as group:
+        yield group.add_host(tmp_path, Server)
 
 
 @each_backend

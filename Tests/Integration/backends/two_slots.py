@@ -12,13 +12,14 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 from any_backend import make_backend
-from key_file_host import Host
 from managed import Manager
+from server_group import ServerGroup
+from web_host import Host
 
 from certificates import HOST
 from clients.tls_client import visit
 from kms import toml
-from processes import free_port, output_of, run, wait_until
+from processes import free_port, wait_until
 from tls_material import make_key, written
 
 # The states in which a front responds by itself.
@@ -110,8 +111,9 @@ class Front:
 
 
 class TwoSlots(Host):
-    def __init__(self, binaries, nginx_module, first, second, folder):
-        super().__init__(binaries, nginx_module, first, folder)
+    def __init__(self, group, folder, second):
+        super().__init__(group, folder)
+        binaries, first = self.binaries, self.backend
         self.first, self.second, self.key = first, second, f"k{uuid.uuid4().hex[:8]}"
         self.admins = [Manager(binaries, one, folder / f"admin-{n}") for n, one in enumerate((first, second))]
         self.front = Front(first.server.port, *self.pair("localhost"))
@@ -180,11 +182,6 @@ class TwoSlots(Host):
         self.front.become("well")
         wait_until(is_back, "the return")
 
-    def kmsctl(self, *arguments, code: int = 0) -> str:
-        result = run(self.binaries.kmsctl, *arguments, env=self.env, check=False)
-        assert result.returncode == code, output_of(result)
-        return output_of(result)
-
     def doctor(self, code: int = 0) -> str:
         return self.kmsctl(
             "doctor", "--slot=Backend", "--key", self.key, "--nginx-conf", self.nginx.configuration, code=code
@@ -208,5 +205,5 @@ def running(binaries, tmp_path_factory):
 @pytest.fixture
 def two(request, binaries, nginx_module, running, tmp_path):
     first, second = getattr(request, "param", "fortanix-openbao").split("-")
-    with TwoSlots(binaries, nginx_module, running(first, False), running(second, first == second), tmp_path) as two:
-        yield two
+    with ServerGroup(binaries, nginx_module, running(first, False), tmp_path) as group:
+        yield group.add_host(tmp_path, TwoSlots, second=running(second, first == second))

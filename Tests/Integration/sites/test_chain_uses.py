@@ -42,25 +42,25 @@ def test_both_paths_are_served(site, uses_file, tmp_path):
     site.chain_options = ["--chain-file", tmp_path / "chain.crt"] if uses_file else []
     site.trust(OLD)
     site.store(site.issue(CA) + OLD.pem + CROSS + NEW.pem)
-    nginx = site.add_server()
-    assert trusting_roots(nginx.port, tmp_path) == [OLD, NEW]
+    web = site.add_server()
+    assert trusting_roots(web.port, tmp_path) == [OLD, NEW]
 
     site.let_lego_return(renewed := site.issue(CA) + CROSS)
     site.renew("--force")
-    assert nginx.follow() == x509.load_pem_x509_certificate(renewed) and site.cert("export").encode() == renewed
-    assert trusting_roots(nginx.port, tmp_path) == [OLD, NEW]
+    assert web.follow() == x509.load_pem_x509_certificate(renewed) and site.cert("export").encode() == renewed
+    assert trusting_roots(web.port, tmp_path) == [OLD, NEW]
 
     site.admin.env["SSL_CERT_FILE"] = str(written(tmp_path / "roots", OLD.pem + NEW.pem))
     assert 'no path to the current trust anchor "CN = New root"' in site.store(site.issue(CA), code=1)
     reordered = site.issue(CA).replace(CA.pem, CROSS + CA.pem)
     assert "list it first" in site.store(reordered, code=1)
     site.store(reordered, "--allow-downgrade")
-    nginx.deploy()
-    connect(nginx.port, both_versions(written(tmp_path / "new.pem", NEW.pem))[1]).close()
+    web.deploy()
+    connect(web.port, both_versions(written(tmp_path / "new.pem", NEW.pem))[1]).close()
 
     site.store(site.issue(CA), "--allow-downgrade")
-    nginx.follow()
-    assert trusting_roots(nginx.port, tmp_path) == [OLD]
+    web.follow()
+    assert trusting_roots(web.port, tmp_path) == [OLD]
 
 
 @backends("fortanix")
@@ -79,14 +79,14 @@ def test_an_unusable_path_is_left_out(site, tmp_path):
 def test_short_lifetimes_and_rollbacks_are_accepted(site):
     site.trust(OLD)
     site.store(ending := site.issue(CA, end=NOW + DAY / 5))
-    nginx = site.add_server()
+    web = site.add_server()
     site.store(site.issue(CA))
-    nginx.follow()
+    web.follow()
     site.cert("rollback")
-    assert nginx.follow() == x509.load_pem_x509_certificate(ending)
+    assert web.follow() == x509.load_pem_x509_certificate(ending)
     for days in (30, 6, 0.5, 0.2):
         site.store(chain := site.issue(CA, end=NOW + days * DAY))
-        assert nginx.follow() == x509.load_pem_x509_certificate(chain)
+        assert web.follow() == x509.load_pem_x509_certificate(chain)
 
 
 @backends("fortanix")
@@ -116,19 +116,21 @@ def test_adoption_with_renewal_keeps_both_paths(web, pebble, tmp_path):
 def test_a_lost_client_usage(site, protocol):
     site.trust(OLD)
     assert "clientAuth" not in site.store(site.issue(CA))
-    nginx = site.add_server()
-    upstream = f"{protocol}_ssl_certificate {nginx.file}; {protocol}_ssl_certificate_key {nginx.file};"
-    nginx.configuration.write_text(nginx.configuration.read_text().replace("location /", upstream + " location /"))
-    assert "clientAuth" not in doctor(nginx)
+    web = site.add_server()
+    upstream = f"{protocol}_ssl_certificate {web.site_file}; {protocol}_ssl_certificate_key {web.site_file};"
+    web.nginx.configuration.write_text(
+        web.nginx.configuration.read_text().replace("location /", upstream + " location /")
+    )
+    assert "clientAuth" not in doctor(web)
     chain = site.issue(CA, extensions=SERVERS_ONLY)
     site.let_lego_return(chain)
     assert "lacks clientAuth" in (site.renew("--force") if protocol == "grpc" else site.store(chain))
-    assert "lacks clientAuth" in nginx.deploy() and nginx.served() == x509.load_pem_x509_certificate(chain)
-    assert f"the {protocol}_ssl_certificate {nginx.file} lacks clientAuth" in doctor(nginx, code=2)
+    assert "lacks clientAuth" in web.deploy() and web.served() == x509.load_pem_x509_certificate(chain)
+    assert f"the {protocol}_ssl_certificate {web.site_file} lacks clientAuth" in doctor(web, code=2)
 
 
-def doctor(nginx, code: int = 0) -> str:
-    result = run(nginx.tool.program, "doctor", "--nginx-conf", nginx.configuration, env=nginx.tool.env, check=False)
+def doctor(web, code: int = 0) -> str:
+    result = run(web.binaries.kmsctl, "doctor", "--nginx-conf", web.nginx.configuration, env=web.env, check=False)
     assert result.returncode == code, output_of(result)
     return output_of(result)
 
@@ -146,26 +148,26 @@ def response_for(certificate: x509.Certificate) -> bytes:
 def test_a_stapling_file(site, place, tmp_path):
     site.trust(OLD)
     site.store(site.issue(CA))
-    nginx = site.add_server()
-    nginx.deploy()
-    response = written(tmp_path / "response.der", response_for(nginx.installed()))
+    web = site.add_server()
+    web.deploy()
+    response = written(tmp_path / "response.der", response_for(web.installed()))
     directive = f"ssl_stapling_file {response};"
-    text = nginx.configuration.read_text()
-    nginx.configuration.write_text(text.replace(place, f"ssl_stapling on; {directive} {place}"))
-    nginx.reload()
+    text = web.nginx.configuration.read_text()
+    web.nginx.configuration.write_text(text.replace(place, f"ssl_stapling on; {directive} {place}"))
+    web.nginx.reload()
 
     def curl() -> int:
-        options = ("--cacert", written(tmp_path / "root.pem", OLD.pem), "--resolve", f"{HOST}:{nginx.port}:127.0.0.1")
-        return run("curl", "--cert-status", *options, f"https://{HOST}:{nginx.port}/", check=False).returncode
+        options = ("--cacert", written(tmp_path / "root.pem", OLD.pem), "--resolve", f"{HOST}:{web.port}:127.0.0.1")
+        return run("curl", "--cert-status", *options, f"https://{HOST}:{web.port}/", check=False).returncode
 
-    assert curl() == 0 and "has no OCSP response" not in doctor(nginx)
+    assert curl() == 0 and "has no OCSP response" not in doctor(web)
     site.store(site.issue(CA))
-    assert f"warning: the ssl_stapling_file {response}" in nginx.deploy()
-    assert curl() == 91 and "has no OCSP response for the certificate" in doctor(nginx, code=2)
+    assert f"warning: the ssl_stapling_file {response}" in web.deploy()
+    assert curl() == 91 and "has no OCSP response for the certificate" in doctor(web, code=2)
 
-    response.write_bytes(response_for(nginx.installed()))
-    nginx.reload()
-    assert curl() == 0 and "has no OCSP response" not in doctor(nginx)
-    nginx.configuration.write_text(nginx.configuration.read_text().replace(directive, ""))
-    nginx.reload()
-    assert "ssl_stapling_file" not in doctor(nginx)
+    response.write_bytes(response_for(web.installed()))
+    web.nginx.reload()
+    assert curl() == 0 and "has no OCSP response" not in doctor(web)
+    web.nginx.configuration.write_text(web.nginx.configuration.read_text().replace(directive, ""))
+    web.nginx.reload()
+    assert "ssl_stapling_file" not in doctor(web)

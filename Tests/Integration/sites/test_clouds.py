@@ -14,8 +14,8 @@ from cloud_access import credential, option, printed, recorded_calls
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 from fleet import backends
-from key_file_host import Host
 from managed import CLOUDS, Manager, full_access, kind, pem
+from web_host import Host
 
 from advice import advised
 from certificates import HOST
@@ -52,12 +52,6 @@ def publish(stack: ExitStack, chains, folder) -> tuple[str, bytes]:
     block = server(nginx.port, *files, location + "location /moved/ { return 302 /chains/a.crt; }")
     stack.enter_context(nginx.configure("user root;" + http(block)))
     return f"https://localhost:{nginx.port}/chains", ca.pem
-
-
-def kmsctl(web, *arguments, code: int = 0) -> str:
-    result = run(web.binaries.kmsctl, *arguments, env=web.env, check=False)
-    assert result.returncode == code, output_of(result)
-    return output_of(result)
 
 
 def use_printed_policies(web, backend, documents: dict[str, str], folder) -> tuple:
@@ -141,14 +135,14 @@ def test_a_bought_certificate_in_the_original_file(web, backend, binaries, tmp_p
 
 
 @backends(*CLOUDS)
-def test_a_whole_life_with_the_printed_policies(web, backend, binaries, nginx_module, pebble, tmp_path):
+def test_a_whole_life_with_the_printed_policies(hosts, web, backend, binaries, pebble, tmp_path):
     documents = printed(binaries, backend, tmp_path / "print", group='web "*" ${x}')
     as_admin = use_printed_policies(web, backend, documents, tmp_path)
     settings = web.settings.read_bytes()
     if kind(backend) == "aws":
         backend.server.account.tag_lag = 2
         backend.make_key("p256", "another-groups")
-        assert "AccessDenied" in kmsctl(web, "key", "show", "another-groups", code=1)
+        assert "AccessDenied" in web.kmsctl("key", "show", "another-groups", code=1)
 
     web.add_site()
     web.start()
@@ -171,8 +165,7 @@ def test_a_whole_life_with_the_printed_policies(web, backend, binaries, nginx_mo
     trust = written(tmp_path / "trust.pem", ca + pebble.root.read_bytes())
 
     def other_server(name: str) -> Host:
-        (tmp_path / name).mkdir()
-        host = web.enter_context(Host(binaries, nginx_module, backend, tmp_path / name))
+        host = hosts.add_host(tmp_path / name)
         written(host.settings, settings)
         host.env["SSL_CERT_FILE"], host.clients = str(trust), web.clients
         return host
@@ -200,11 +193,11 @@ def test_a_whole_life_with_the_printed_policies(web, backend, binaries, nginx_mo
 
     outdated = chain_file.read_bytes()
     if kind(backend) == "aws":
-        assert "For a new key, add --key NEW" in kmsctl(web, "site", "rotate", HOST, *as_admin, code=5)
-    kmsctl(web, *advised(adoption, "kmsctl key (?:rotate|generate)"), *as_admin)
+        assert "For a new key, add --key NEW" in web.kmsctl("site", "rotate", HOST, *as_admin, code=5)
+    web.kmsctl(*advised(adoption, "kmsctl key (?:rotate|generate)"), *as_admin)
     restart(web, second)
     with web.traffic():
-        moved = kmsctl(web, *advised(adoption, "kmsctl site rotate")) if kind(backend) == "aws" else web("sync")
+        moved = web.kmsctl(*advised(adoption, "kmsctl site rotate")) if kind(backend) == "aws" else web("sync")
     assert web.served().public_key() != first.public_key() and web("sync") == ""
     restart(second)
     follow(second)
@@ -229,13 +222,13 @@ def test_a_whole_life_with_the_printed_policies(web, backend, binaries, nginx_mo
     restart(web, second)
 
     if kind(backend) == "aws":
-        kmsctl(web, *advised(adoption, "kmsctl site rotate"))
-        kmsctl(web, *advised(moved, "kmsctl key disable"), "--yes", *as_admin)
+        web.kmsctl(*advised(adoption, "kmsctl site rotate"))
+        web.kmsctl(*advised(moved, "kmsctl key disable"), "--yes", *as_admin)
         # These servers are late, so their key no longer signs.
         follow(second, third)
 
     shop.unlink()
-    kmsctl(web, *advised(web("remove", SHOP, "--yes"), "kmsctl key delete"), "--yes", *as_admin)
+    web.kmsctl(*advised(web("remove", SHOP, "--yes"), "kmsctl key delete"), "--yes", *as_admin)
     assert web("sync") == "" and [site["name"] for site in web.sites()] == [KEY]
 
     # Azure and Google keep the name of a deleted key.
@@ -273,18 +266,18 @@ def test_aws_with_the_manuals_policy_for_single_keys(web, backend, tmp_path):
 
     # The site has a CA without ACME.
     generate, move = advised(output, "kmsctl key generate"), advised(output, "kmsctl site rotate")
-    key = json.loads(kmsctl(web, *generate, "--json", *as_admin))["kid"]
-    assert "kms:DescribeKey" in kmsctl(web, *move, code=1)
+    key = json.loads(web.kmsctl(*generate, "--json", *as_admin))["kid"]
+    assert "kms:DescribeKey" in web.kmsctl(*move, code=1)
     own["Statement"].append(own["Statement"][0] | {"Resource": f"arn:aws:kms:{REGION}:{OWN_ACCOUNT}:key/{key}"})
-    request = advised(kmsctl(web, *move, code=5), "kmsctl cert request")
+    request = advised(web.kmsctl(*move, code=5), "kmsctl cert request")
     assert request == advised(output, "kmsctl cert request")
-    csr = x509.load_pem_x509_csr(kmsctl(web, *request).encode())
+    csr = x509.load_pem_x509_csr(web.kmsctl(*request).encode())
     certificate = web.ca.issue(names[0], SimpleNamespace(public_key=csr.public_key), end=NOW + 200 * DAY)
     written(web.root / f"{names[0]}.crt", pem(certificate))
-    assert "instead of" in kmsctl(web, *move)
+    assert "instead of" in web.kmsctl(*move)
     web.nginx.stop()
     web.nginx.start()
-    assert web.served(names[0]) == certificate and web("sync") == kmsctl(web, *move) == ""
+    assert web.served(names[0]) == certificate and web("sync") == web.kmsctl(*move) == ""
 
 
 @backends("fortanix", "openbao", "azure", "google", in_soak=("vault",))
@@ -321,7 +314,7 @@ def test_transit_is_checked_before_the_import_and_renews_after_a_rotation(web, b
     assert web("sync") == ""
     for version, retires in ((2, False), (3, True)):
         old = web.served()
-        kmsctl(web, *rotate, "--yes", *as_admin)
+        web.kmsctl(*rotate, "--yes", *as_admin)
         if retires:
             bao.ask("POST", f"transit/keys/{KEY}/config", {"min_encryption_version": version})
         assert "certificate deployed" in web("sync") and web.served().public_key() != old.public_key()

@@ -36,7 +36,7 @@ def uses_file():
 
 
 @pytest.fixture
-def nginx(site, uses_file):
+def web(site, uses_file):
     """It serves two names from a private CA."""
     if uses_file:
         site.chain_options = ["--chain-file", site.folder / "chain.crt"]
@@ -95,17 +95,17 @@ def by_rollback(site, chain):
 
 
 def by_another_tool(site, chain):
-    good, nginx = site.cert("export").encode(), site.servers[0]
+    good, web = site.cert("export").encode(), site.servers[0]
     store_without_kmsctl(site, chain)
-    text = nginx.deploy(code=65)
-    assert metrics(nginx.metrics)["kms_deploy_success"] == 0
+    text = web.deploy(code=65)
+    assert metrics(web.metrics)["kms_deploy_success"] == 0
     store_without_kmsctl(site, good)
     return text
 
 
 @stores
 @pytest.mark.parametrize("way", [by_import, by_renewal, by_rollback, by_another_tool])
-def test_a_worse_chain_reaches_no_client(site, nginx, way):
+def test_a_worse_chain_reaches_no_client(site, web, way):
     """The console's rows are in kmsd/console/test_chains.py."""
     with site.traffic():
         for cause, chain in worse_chains(site):
@@ -113,24 +113,24 @@ def test_a_worse_chain_reaches_no_client(site, nginx, way):
                 continue  # A rollback may return to any valid certificate.
             *_, message, remedy = way(site, chain).splitlines()
             assert re.search(cause, message) and re.fullmatch(r" +[A-Z].*\.", remedy), (message, remedy)
-            assert nginx.follow() == site.stored() != leaf(chain)
+            assert web.follow() == site.stored() != leaf(chain)
 
 
 @stores
-def test_the_decision_reaches_a_server_that_missed_it(site, nginx):
+def test_the_decision_reaches_a_server_that_missed_it(site, web):
     late = site.add_server()
     site.store(site.issue(CA), ALLOW)
-    assert nginx.follow() == site.stored()
+    assert web.follow() == site.stored()
     site.store(site.issue(CA))
     assert late.follow() == site.stored()
     store_without_kmsctl(site, other := site.issue(CA, "example.test"))
-    nginx.deploy(code=65)
+    web.deploy(code=65)
     site.store(other, ALLOW)
-    assert "deployed" in nginx.deploy() and nginx.installed() == leaf(other)
+    assert "deployed" in web.deploy() and web.installed() == leaf(other)
 
 
 @stores
-def test_chains_that_clients_accept(site, nginx, tmp_path, size):
+def test_chains_that_clients_accept(site, web, tmp_path, size):
     old_root = make_ca("Old root")
     expired = old_root.issue("Root", ROOT.key, NOW - 3 * DAY, NOW - DAY, san=False, authority=True)
     signer = written(tmp_path / "old.pem", old_root.pem + key_der(old_root.key, Encoding.PEM))
@@ -145,31 +145,31 @@ def test_chains_that_clients_accept(site, nginx, tmp_path, size):
                 given = pem(leaf(chain)) + extra + ca.pem
                 site.let_lego_return(given)
                 store(given)
-                assert nginx.follow() == leaf(chain) and nginx.file.read_bytes().endswith(chain)
+                assert web.follow() == leaf(chain) and web.site_file.read_bytes().endswith(chain)
 
 
 @backends("fortanix")
-def test_the_trust_store_allows_a_move_between_its_cas(site, nginx, tmp_path):
+def test_the_trust_store_allows_a_move_between_its_cas(site, web, tmp_path):
     other = make_ca("Other")
     site.trust(other)
     chain = site.issue(other.intermediate("Other issuer"), NAMES)
     for roots, code in ((ROOT.pem, 1), (ROOT.pem + other.pem, 0)):
-        site.admin.env["SSL_CERT_FILE"] = nginx.tool.env["SSL_CERT_FILE"] = str(written(tmp_path / "roots", roots))
+        site.admin.env["SSL_CERT_FILE"] = web.env["SSL_CERT_FILE"] = str(written(tmp_path / "roots", roots))
         site.store(chain, code=code)
-    assert nginx.follow() == leaf(chain)
+    assert web.follow() == leaf(chain)
 
 
-def roll_back_and_forth(site, nginx, rotates: bool):
+def roll_back_and_forth(site, web, rotates: bool):
     history = [site.stored()]
     with site.traffic():
         for rotate in (False, rotates):
             if rotate:
                 site.admin("key", "rotate", site.key)
             site.store(site.issue(CA, NAMES))
-            history.insert(0, nginx.follow())
+            history.insert(0, web.follow())
         for expected in history[1:]:
             site.cert("rollback")
-            assert nginx.follow() == expected
+            assert web.follow() == expected
             assert "unchanged" in site.renew()
         assert "no earlier certificate" in site.cert("rollback", code=5)
         rows = json.loads(site.cert("list", "--json"))
@@ -177,48 +177,48 @@ def roll_back_and_forth(site, nginx, rotates: bool):
             (one.serial_number, one == history[2]) for one in history
         ]
         site.cert("rollback", "--serial", rows[0]["serial"].lower())
-        assert nginx.follow() == history[0]
+        assert web.follow() == history[0]
         # A rollback does not return to a certificate that was abandoned.
         site.cert("rollback")
         assert "ambiguous" in site.cert("export", "--previous", code=2)
         site.store(site.issue(CA, NAMES))
         site.cert("rollback")
-        assert nginx.follow() == history[1]
+        assert web.follow() == history[1]
 
 
 @stores
-def test_rollback(site, nginx, uses_file):
-    roll_back_and_forth(site, nginx, rotates=not uses_file)
+def test_rollback(site, web, uses_file):
+    roll_back_and_forth(site, web, rotates=not uses_file)
 
 
 @backends("vault")
-def test_rollback_with_vault(site, nginx):
-    roll_back_and_forth(site, nginx, rotates=True)
+def test_rollback_with_vault(site, web):
+    roll_back_and_forth(site, web, rotates=True)
 
 
 @backends("fortanix")
-def test_another_sites_file_stays(site, nginx):
-    exported, before = site.folder / "www.crt", nginx.file.read_bytes()
+def test_another_sites_file_stays(site, web):
+    exported, before = site.folder / "www.crt", web.site_file.read_bytes()
     site.cert("export", "--output", exported)
     site.key += "-shop"
     site.admin.generate(site.key)
     site.store(site.issue(CA, "shop.test"), ALLOW)
-    assert "belongs to another site" in nginx.deploy(code=65)
-    site.cert("export", "--output", nginx.file, code=2)
+    assert "belongs to another site" in web.deploy(code=65)
+    site.cert("export", "--output", web.site_file, code=2)
     site.cert("export", "--output", exported, code=1)
     assert "another key" in site.renew("--chain-file", exported, code=2)
-    assert nginx.file.read_bytes() == before and before.endswith(exported.read_bytes())
+    assert web.site_file.read_bytes() == before and before.endswith(exported.read_bytes())
 
 
 @backends("fortanix")
-def test_a_rotation_by_the_api_inherits_only_the_leafs_own_issuers(site, nginx):
+def test_a_rotation_by_the_api_inherits_only_the_leafs_own_issuers(site, web):
     for ca, fields in ((CA, {"issuers-1"}), (ROOT.intermediate("New"), set())):
         body = {"name": f"{site.key}-cert", "value": encoded(site.issue(ca, NAMES))[0]}
         assert set(site.backend.server.ask("POST", "/crypto/v1/keys/rekey", body).get("custom_metadata", {})) == fields
 
 
 @backends("fortanix", "openbao", "vault")
-def test_the_token_shows_the_intermediates(site, nginx, binaries):
+def test_the_token_shows_the_intermediates(site, web, binaries):
     site.store(site.issue(new := ROOT.intermediate("New"), NAMES), ALLOW)
     name, tool = site.admin.certificate_name(site.key), ["pkcs11-tool", "--module", binaries.module, "--type", "cert"]
     listing = output_of(run(*tool, "--list-objects", env=site.admin.env))

@@ -30,10 +30,10 @@ def test_renewals_fail_no_handshake(fleet, size):
             new = fleet.follow()
             assert new != old and (new.public_key() != old.public_key()) == bool(options)
             old = new
-        issued, workers = fleet.pebble.issued(), fleet.servers[0].workers()
+        issued, workers = fleet.pebble.issued(), fleet.servers[0].nginx.workers()
         assert "certificate unchanged" in fleet.renew("--new-key")
         assert "certificate unchanged" in fleet.servers[0].deploy()
-        assert (fleet.pebble.issued(), fleet.servers[0].workers()) == (issued, workers)
+        assert (fleet.pebble.issued(), fleet.servers[0].nginx.workers()) == (issued, workers)
     values = metrics(fleet.metrics) | metrics(fleet.servers[0].metrics)
     for prefix in ("kms_renewal", "kms_deploy"):
         assert values[f"{prefix}_success"] == 1
@@ -193,21 +193,21 @@ def test_concurrent_runs_order_once_and_an_empty_account_is_replaced(site):
 @kmsd
 def test_the_agent_rolls_back_and_completes_an_interrupted_run(site):
     site.renew()
-    nginx = site.add_server()
-    configuration, old = nginx.configuration.read_text(), nginx.file.read_bytes()
+    web = site.add_server()
+    configuration, old = web.nginx.configuration.read_text(), web.site_file.read_bytes()
     with site.traffic():
         site.renew("--force", "--new-key")
-        nginx.deploy("--test-command", "kill -KILL $PPID", code=-signal.SIGKILL)
-        nginx.configuration.write_text(configuration + "mistake;")
-        text = nginx.deploy(code=78)
+        web.deploy("--test-command", "kill -KILL $PPID", code=-signal.SIGKILL)
+        web.nginx.configuration.write_text(configuration + "mistake;")
+        text = web.deploy(code=78)
         assert 'unknown directive "mistake"' in text and "was rolled back" in text
-        assert nginx.file.read_bytes() == old and metrics(nginx.metrics)["kms_deploy_success"] == 0
-        nginx.configuration.write_text(configuration)
-        nginx.deploy("--reload-command", "kill -KILL $PPID", code=-signal.SIGKILL)
-        assert "exited with status 1" in nginx.deploy("--reload-command", "false", code=69)
-        assert nginx.follow().public_key() == site.admin.public_key(site.key)
-    assert list(nginx.file.parent.glob("site.pem*")) == [nginx.file]
-    doctor = run(site.binaries.kmsctl, "doctor", "--key", site.key, "--key-file", nginx.file, env=nginx.environment)
+        assert web.site_file.read_bytes() == old and metrics(web.metrics)["kms_deploy_success"] == 0
+        web.nginx.configuration.write_text(configuration)
+        web.deploy("--reload-command", "kill -KILL $PPID", code=-signal.SIGKILL)
+        assert "exited with status 1" in web.deploy("--reload-command", "false", code=69)
+        assert web.follow().public_key() == site.admin.public_key(site.key)
+    assert list(web.site_file.parent.glob("site.pem*")) == [web.site_file]
+    doctor = run(site.binaries.kmsctl, "doctor", "--key", site.key, "--key-file", web.site_file, env=web.env)
     assert "reference" in output_of(doctor)
-    for file in (site.metrics, nginx.metrics):
+    for file in (site.metrics, web.metrics):
         run("promtool", "check", "metrics", input=file.read_bytes())

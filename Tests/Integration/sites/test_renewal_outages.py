@@ -17,8 +17,8 @@ def test_the_site_survives_outages_of_the_ca_and_the_kms(fleet):
         fleet.renew("--new-key", code=6)
         assert metrics(fleet.metrics)["kms_renewal_success"] == 0
         assert fleet.follow() == old
-        for nginx in fleet.servers:
-            nginx.reload()
+        for web in fleet.servers:
+            web.nginx.reload()
         # The KMS fails while the CA issues.
         fleet.to_ca.is_cut = False
         before = fleet.pebble.issued()
@@ -28,9 +28,9 @@ def test_the_site_survives_outages_of_the_ca_and_the_kms(fleet):
     fleet.backend.stop()
     try:
         fleet.renew("--new-key", code=3)
-        for nginx in fleet.servers:
-            nginx.deploy(code=69)
-            assert metrics(nginx.metrics)["kms_deploy_success"] == 0 and nginx.installed() == old
+        for web in fleet.servers:
+            web.deploy(code=69)
+            assert metrics(web.metrics)["kms_deploy_success"] == 0 and web.installed() == old
     finally:
         fleet.backend.start()
     expiry = metrics(fleet.metrics)["kms_renewal_certificate_expiry_timestamp_seconds"]
@@ -58,12 +58,12 @@ def test_a_renewal_that_is_killed_at_any_step(fleet, size):
 def test_a_server_that_is_down_during_rotations_catches_up(fleet, size):
     for absent in size(short=fleet.servers[1:2], whole=fleet.servers):
         old = fleet.follow()
-        absent.stop()
-        with fleet.traffic([nginx for nginx in fleet.servers if nginx is not absent]):
+        absent.nginx.stop()
+        with fleet.traffic([web for web in fleet.servers if web is not absent]):
             for _ in range(2):
                 fleet.renew("--force", "--new-key")
                 new = fleet.follow()
-        absent.start()
+        absent.nginx.start()
         with fleet.traffic():
             assert absent.served() == old
             assert absent.follow() == new

@@ -6,7 +6,6 @@ import re
 import pytest
 from cryptography import x509
 from fleet import backends
-from key_file_host import Host
 from managed import pem
 
 from certificates import HOST
@@ -18,10 +17,9 @@ OWN = "own.example.com"
 
 
 @pytest.fixture
-def web(binaries, nginx_module, backend, tmp_path):
-    with Host(binaries, nginx_module, backend, tmp_path) as host:
-        host.env["SSL_CERT_FILE"] = str(tmp_path / "ca.pem")
-        yield host
+def web(web, backend):
+    web.env["SSL_CERT_FILE"] = str(web.folder / "ca.pem")
+    return web
 
 
 def adopt(web, *names):

@@ -5,7 +5,6 @@ import shutil
 
 import pytest
 from fleet import backends
-from key_file_host import Host
 from managed import pem
 
 from certificates import HOST
@@ -16,10 +15,10 @@ pytestmark = [pytest.mark.slow, backends("fortanix")]
 
 
 @pytest.fixture
-def web(binaries, nginx_module, backend, tmp_path):
-    with Host(binaries, shutil.copy(nginx_module, tmp_path), backend, tmp_path) as host:
-        host.env["SSL_CERT_FILE"] = str(tmp_path / "ca.pem")
-        yield host
+def web(web, backend):
+    web.nginx.module = shutil.copy(web.nginx.module, web.folder)
+    web.env["SSL_CERT_FILE"] = str(web.folder / "ca.pem")
+    return web
 
 
 def adopt(web, files=None, code=0):

@@ -17,6 +17,16 @@ def encoded(data: bytes) -> str:
     return base64.b64encode(data).decode()
 
 
+def store_chain(kms, group_id: str, key: str, certificate: x509.Certificate, record: dict):
+    """Stores a chain as adoption does. Without a record, it belongs to no site."""
+    der = certificate.public_bytes(Encoding.DER)
+    notes = {"chain": hashlib.sha256(der).hexdigest(), "site": record}
+    body = {"name": f"{key}-cert", "obj_type": "CERTIFICATE", "value": encoded(der), "group_id": group_id}
+    body |= {"key_ops": ["VERIFY", "APPMANAGEABLE"]}
+    body |= {"custom_metadata": {"chain-notes": encoded(json.dumps(notes).encode())} if record else {}}
+    kms.ask("PUT", "/crypto/v1/keys", body)
+
+
 class SiteGroup:
     def __init__(self, kms, folder: Path):
         self.kms, self.folder, self.ca = kms, folder, make_ca(end=NOW + 999 * DAY)
@@ -45,12 +55,7 @@ class SiteGroup:
         return key
 
     def store(self, key: str, certificate: x509.Certificate, **record):
-        der = certificate.public_bytes(Encoding.DER)
-        notes = {"chain": hashlib.sha256(der).hexdigest(), "site": record}
-        body = {"name": f"{key}-cert", "obj_type": "CERTIFICATE", "value": encoded(der), "group_id": self.id}
-        body |= {"key_ops": ["VERIFY", "APPMANAGEABLE"]}
-        body |= {"custom_metadata": {"chain-notes": encoded(json.dumps(notes).encode())} if record else {}}
-        self.kms.ask("PUT", "/crypto/v1/keys", body)
+        store_chain(self.kms, self.id, key, certificate, record)
 
     def add_site(self, name: str, days: int = 30, **record) -> str:
         """Returns the name of its key. `record` has the fields of the site's record."""

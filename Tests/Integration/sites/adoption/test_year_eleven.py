@@ -6,9 +6,8 @@ import ssl
 import pytest
 from any_backend import make_backend
 from cryptography import x509
-from key_file_host import Host
 from managed import pem
-from renewer_host import RenewerHost
+from server_group import ServerGroup
 
 from certificates import HOST
 from kmsd_checks.fake_clock import Clock
@@ -48,9 +47,10 @@ def go_to_year(year: float, clock: Clock, kms):
 def aging(binaries, nginx_module, tmp_path):
     """An adopted server whose certificate lasts."""
     backend = make_backend("fortanix", binaries, tmp_path / "kms")
-    with Host(binaries, nginx_module, backend, tmp_path) as web:
-        web.callback(backend.stop)
+    with ServerGroup(binaries, nginx_module, backend, tmp_path) as group:
+        group.callback(backend.stop)
         backend.start()
+        web = group.add_host(tmp_path)
         web.clock = with_clock(web.kms, tmp_path)
         web.env |= web.clock.environment
         key = make_key()
@@ -124,11 +124,10 @@ def test_another_kms_cannot_replace_the_ca(aging, binaries, tmp_path):
     assert result.returncode != 0 and "renewed CA" not in output_of(result) and ca_file.read_bytes() == original
 
 
-def test_a_renewer(binaries, pebble, tmp_path):
-    with RenewerHost(binaries, pebble, tmp_path) as host:
-        host.setup()
-        clock = with_clock(host.kms, tmp_path)
-        host.timer_env |= clock.environment
-        go_to_year(10.5, clock, host.kms)
-        assert "installed kmsd's renewed CA certificate" in host.renew()
-        assert host.renew() == ""
+def test_a_renewer(host, tmp_path):
+    host.setup()
+    clock = with_clock(host.kms, tmp_path)
+    host.timer_env |= clock.environment
+    go_to_year(10.5, clock, host.kms)
+    assert "installed kmsd's renewed CA certificate" in host.renew()
+    assert host.renew() == ""

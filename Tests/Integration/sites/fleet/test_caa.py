@@ -5,7 +5,6 @@ import socket
 
 import pytest
 from legos import install_lego, lego_command
-from renewer_host import RenewerHost
 
 from pages import inline_code
 from services.pebble import Pebble, PebbleFront
@@ -41,13 +40,12 @@ class LetsEncrypt(Relay):
 
 
 @pytest.mark.parametrize("lego", ["debian", "newest", "5.3.1"])
-def test_the_printed_records_permit_orders_and_tests(binaries, pebble, tmp_path, lego):
+def test_the_printed_records_permit_orders_and_tests(host, pebble, tmp_path, lego):
     with (
         Pebble(tmp_path / "staging", pebble.challenge_port) as second,
         PebbleFront(pebble) as production,
         PebbleFront(second) as staging,
         LetsEncrypt(production, staging) as ca,
-        RenewerHost(binaries, pebble, tmp_path) as host,
     ):
         both = tmp_path / "cas.pem"
         both.write_bytes(pebble.ca_file.read_bytes() + second.ca_file.read_bytes())

@@ -14,19 +14,12 @@ from certificates import HOST
 from processes import clean_environment, output_of, run, wait_until
 from services import vault
 from services.openbao import PROGRAM, Cluster
-from services.pebble import Pebble
 from tls_material import written
 
 pytestmark = pytest.mark.slow
 
 SHOP = "shop.example.com"
 KEY = HOST.replace(".", "-")
-
-
-@pytest.fixture(scope="module")
-def pebble(tmp_path_factory):
-    with Pebble(tmp_path_factory.mktemp("acme") / "pebble") as ca:
-        yield ca
 
 
 @pytest.fixture(scope="module")
@@ -61,8 +54,7 @@ both = pytest.mark.parametrize("admin", ["openbao", "vault"], indirect=True)
 
 @pytest.fixture
 def group(binaries, nginx_module, admin, pebble, tmp_path):
-    with ServerGroup(binaries, nginx_module, admin, pebble, tmp_path) as group:
-        group.name = admin.group
+    with ServerGroup(binaries, nginx_module, admin, tmp_path, pebble) as group:
         yield group
 
 
@@ -441,7 +433,7 @@ def test_one_server_renews_and_then_hands_over(group, admin):
 @pytest.mark.parametrize("backend", ["fortanix"], indirect=True)
 def test_a_fallback_and_a_move_from_kmsd(binaries, nginx_module, backend, admin, pebble, tmp_path):
     kmsd = backend.server
-    with ServerGroup(binaries, nginx_module, backend, pebble, tmp_path) as group:
+    with ServerGroup(binaries, nginx_module, backend, tmp_path, pebble) as group:
         group.name = admin.group
         group.trust |= admin.variables
         web = group.add_certbot_server()
@@ -508,7 +500,7 @@ def test_a_fallback_and_a_move_from_kmsd(binaries, nginx_module, backend, admin,
 @pytest.mark.parametrize("backend", ["fortanix"], indirect=True)
 def test_a_failed_move_leaves_the_old_master(binaries, nginx_module, backend, admin, pebble, tmp_path):
     """Without `env` lines, the new master process finds neither the provider nor the settings."""
-    with ServerGroup(binaries, nginx_module, backend, pebble, tmp_path) as group:
+    with ServerGroup(binaries, nginx_module, backend, tmp_path, pebble) as group:
         group.name = admin.group
         group.trust |= admin.variables
         web = group.add_server()

@@ -5,15 +5,13 @@ import re
 import shlex
 import socket
 from datetime import UTC, datetime
-from types import SimpleNamespace
 
 import pytest
 from managed import pem
-from server_group import ServerGroup
+from server_group import kmsd_backend
 
 from advice import quoted_advice
 from certificates import HOST
-from kms import running_kms
 from kmsd_checks.fake_clock import Clock
 from processes import clean_environment, free_port, output_of, run
 from services.custom_nginx import CustomNginx, http
@@ -25,34 +23,22 @@ pytestmark = pytest.mark.slow
 NEW = "new.example.com"
 
 
-@pytest.fixture(scope="module")
-def pebble(tmp_path_factory):
-    with Pebble(tmp_path_factory.mktemp("acme") / "pebble") as ca:
-        yield ca
+@pytest.fixture
+def backend(empty_kms):
+    return kmsd_backend(empty_kms)
 
 
 @pytest.fixture
-def group(binaries, nginx_module, pebble, tmp_path):
-    with running_kms(binaries, tmp_path / "kms") as kms:
-        backend = SimpleNamespace(server=kms, environment={})
-        with ServerGroup(binaries, nginx_module, backend, pebble, tmp_path) as group:
-            group.front = group.enter_context(PebbleFront(pebble))
-            group.directory = f"{group.front.url}/directory"
-            group.web = group.add_certbot_server()
-            group.env = clean_environment(HOME=str(tmp_path), **group.trust)
-            group.set_up_renewer()
-            group.balance()
-            group.join(group.web)
-            renewer(group, "renewer", "run")
-            assert_healthy(group)
-            yield group
-
-
-def renewer(group, *arguments, code=0):
-    """Runs kmsctl as root on the renewer, without a login."""
-    result = run(group.binaries.kmsctl, *arguments, group.state, env=group.env, check=False, timeout=300)
-    assert result.returncode == code, output_of(result)
-    return output_of(result)
+def group(group, pebble):
+    group.front = group.enter_context(PebbleFront(pebble))
+    group.directory = f"{group.front.url}/directory"
+    group.web = group.add_certbot_server()
+    group.set_up_renewer()
+    group.balance()
+    group.join(group.web)
+    group.renewer("renewer", "run")
+    assert_healthy(group)
+    return group
 
 
 def server_status(web, code):
@@ -63,7 +49,7 @@ def server_status(web, code):
 
 def assert_healthy(group):
     group.web("sync")
-    for output in (server_status(group.web, 0), renewer(group, "status")):
+    for output in (server_status(group.web, 0), group.renewer("status")):
         assert not re.search(r"(?m)^(?!backup|access)\w+ +warning +\S", output), output
 
 
@@ -71,7 +57,7 @@ def assert_noticed(group, words, sync_code=0):
     """Returns the server's status."""
     own = server_status(group.web, 2)
     group.web("sync", code=sync_code)
-    for output in (own, renewer(group, "status", code=2), group.admin("status", code=2)):
+    for output in (own, group.renewer("status", code=2), group.admin("status", code=2)):
         assert words in output
     return own
 
@@ -82,36 +68,36 @@ def advised(output, words):
 
 def test_a_name_that_leads_elsewhere(group, pebble):
     proof = f"the last proven order was on {datetime.now(UTC):%Y-%m-%d}"
-    assert proof in renewer(group, "status", "--json") and proof in group.admin("status")
+    assert proof in group.renewer("status", "--json") and proof in group.admin("status")
     pebble.resolve(HOST, "127.0.0.9")
     try:
-        renewer(group, "site", "renew", HOST, "--dry-run", code=6)
+        group.renewer("site", "renew", HOST, "--dry-run", code=6)
     finally:
         pebble.resolve(HOST, None)
     assert "in a test order" in group.admin("status", code=2)
-    renewer(group, *advised(renewer(group, "status", code=2), "site renew"))
+    group.renewer(*advised(group.renewer("status", code=2), "site renew"))
     assert_healthy(group)
 
 
 def test_only_a_real_order_ends_a_real_orders_failure(group, pebble):
     pebble.resolve(HOST, "127.0.0.9")
     try:
-        renewer(group, "site", "renew", HOST, code=6)
+        group.renewer("site", "renew", HOST, code=6)
     finally:
         pebble.resolve(HOST, None)
-    renewer(group, "site", "renew", HOST, "--dry-run")
-    status = renewer(group, "status", code=2)
+    group.renewer("site", "renew", HOST, "--dry-run")
+    status = group.renewer("status", code=2)
     assert status.startswith("The sites are up. To fix: ") and "DNS" in status and "firewall" in status
     command = advised(status, "site renew")
     assert "--dry-run" not in command
-    renewer(group, *command)
-    renewer(group, "renewer", "run")
+    group.renewer(*command)
+    group.renewer("renewer", "run")
     assert_healthy(group)
 
 
 def test_a_stopped_kms_is_a_problem_of_serving(group):
     group.kms.stop()
-    for status in (renewer(group, "status", code=2), server_status(group.web, 2)):
+    for status in (group.renewer("status", code=2), server_status(group.web, 2)):
         assert status.startswith("Sites are probably down: ") and "serving   failure" in status
     group.kms.start()
 
@@ -128,7 +114,7 @@ def test_an_address_on_which_only_another_block_listens(group, address):
     assert f"{HOST}: clients of {address}:{web.port} get another site's certificate" in own
     web.nginx.configuration.with_name("nginx.pid.kms-run").unlink()
     web("sync")
-    assert "get another site's certificate" in renewer(group, "status")
+    assert "get another site's certificate" in group.renewer("status")
     line = re.search(r"Add `(listen .*;)`", own)[1]
     block.write_text(block.read_text().replace("server_name", f"{line} server_name", 1))
     web.nginx.reload()
@@ -167,14 +153,14 @@ def test_a_key_files_site_still_serves_an_expired_certificate(group):
     assert assert_noticed(group, "has not loaded the new certificate").startswith(f"Sites are down: {NEW}")
     web.nginx.reload()
     assert_healthy(group)
-    assert re.search(f"serving +unknown .*{NEW}: NGINX does not use the KMS", renewer(group, "status"))
+    assert re.search(f"serving +unknown .*{NEW}: NGINX does not use the KMS", group.renewer("status"))
 
 
 def test_the_renewer_knows_that_a_server_distrusts_its_chain(group):
-    assert "serving   ok" in renewer(group, "status")
+    assert "serving   ok" in group.renewer("status")
     del group.web.env["SSL_CERT_FILE"]
     group.web("sync")
-    for status in (server_status(group.web, 0), renewer(group, "status")):
+    for status in (server_status(group.web, 0), group.renewer("status")):
         assert re.search("serving +unknown .*does not trust the chain", status) and "serving   ok" not in status
 
 
@@ -262,7 +248,7 @@ def test_a_name_that_the_certificate_lacks(group, is_copy):
     assert command[2:] == [HOST, NEW] and NEW in output_of(web.doctor())
     run(group.binaries.kmsctl, *command, "--wait=0s", group.state, env=group.env, check=False)
     web("sync", code=2)
-    renewer(group, "renewer", "run")
+    group.renewer("renewer", "run")
     assert_healthy(group)
     web.served(NEW)
 
@@ -270,7 +256,7 @@ def test_a_name_that_the_certificate_lacks(group, is_copy):
 def test_a_lost_include(group):
     (group.web.root / "sites/more").write_text(f"include {group.folder}/options.conf;")
     assert "Restore that file" in assert_noticed(group, "options.conf", sync_code=2)
-    assert "restart   failure" in renewer(group, "status", code=2)
+    assert "restart   failure" in group.renewer("status", code=2)
     assert "still use" in group.admin("site", "remove", HOST, "--yes", code=1)
     (group.folder / "options.conf").touch()
     group.web.nginx.reload()
@@ -295,9 +281,9 @@ def test_a_chain_of_an_untrusted_root(group, pebble, tmp_path):
         group.front.pebble = other
         for account in (tmp_path / "renewer").rglob("account.json"):
             account.unlink()
-        renewer(group, "renewer", "run", "--site", HOST, "--force", code=6)
-        assert "--allow-downgrade" in renewer(group, "status", code=2)
-        renewer(group, "cert", "renew", "--site", HOST, "--force", "--allow-downgrade")
+        group.renewer("renewer", "run", "--site", HOST, "--force", code=6)
+        assert "--allow-downgrade" in group.renewer("status", code=2)
+        group.renewer("cert", "renew", "--site", HOST, "--force", "--allow-downgrade")
         assert_healthy(group)
 
 
@@ -310,7 +296,7 @@ def test_a_replaced_api_key(group):
     assert_healthy(group)
 
     group.admin("app", "reset-key", f"{group.name}-renewer", "--keep-old=1h", "--output", new)
-    command = advised(renewer(group, "status", code=2), "renewer setup")
+    command = advised(group.renewer("status", code=2), "renewer setup")
     group.admin(*command, group.state, "--no-timer")
     assert_healthy(group)
 
@@ -320,7 +306,7 @@ def test_a_key_with_a_deactivation_date(group):
     end = NOW + DAY
     group.kms.ask("PATCH", f"/crypto/v1/keys/{kid}", {"deactivation_date": f"{end:%Y%m%dT%H%M%SZ}"})
     assert "new key" in assert_noticed(group, "before its certificate")
-    renewer(group, "site", "rotate", HOST)
+    group.renewer("site", "rotate", HOST)
     assert_healthy(group)
 
 
@@ -338,7 +324,7 @@ def test_a_site_with_a_key_file_expires(group):
 
 def test_only_a_lasting_outage_of_the_ca_fails(group, tmp_path):
     def findings(code):
-        answers = json.loads(renewer(group, "status", "--json", code=code))["answers"]
+        answers = json.loads(group.renewer("status", "--json", code=code))["answers"]
         return {one.get("kind") or one["question"]: one["level"] for answer in answers for one in answer["findings"]}
 
     working = group.front.rewrite
@@ -348,10 +334,10 @@ def test_only_a_lasting_outage_of_the_ca_fails(group, tmp_path):
     group.env |= clock.environment
     for hours in (2, 7):
         clock.advance(hours * 3600)
-        renewer(group, "renewer", "run")
+        group.renewer("renewer", "run")
     assert findings(2)["renewal-blocked"] == "failure" and "HTTP status 503" in group.admin("status", code=2)
     group.front.rewrite = working
-    renewer(group, "renewer", "run")
+    group.renewer("renewer", "run")
     group.admin("status")
 
 

@@ -9,27 +9,14 @@ import pytest
 from cryptography import x509
 from fleet import backends
 from managed import pem
-from server_group import TOKEN, ServerGroup
+from server_group import TOKEN
 
 from certificates import HOST
 from processes import output_of, run
-from services.pebble import Pebble
 from tls_material import DAY, NOW, make_key, written
 
 pytestmark = backends("fortanix")
 FILE = "kms/app-aserracorp-com.pem"
-
-
-@pytest.fixture(scope="module")
-def pebble(tmp_path_factory):
-    with Pebble(tmp_path_factory.mktemp("acme") / "pebble") as ca:
-        yield ca
-
-
-@pytest.fixture
-def group(binaries, nginx_module, backend, pebble, tmp_path):
-    with ServerGroup(binaries, nginx_module, backend, pebble, tmp_path) as group:
-        yield group
 
 
 @pytest.fixture

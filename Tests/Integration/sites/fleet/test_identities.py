@@ -1,20 +1,17 @@
 """Commands pick the credential that can do their job, and no name makes one succeed without effect."""
 
 import shutil
-from types import SimpleNamespace
 
 import pytest
 from cryptography import x509
 from managed import pem
-from server_group import ServerGroup
+from own_backend import backend  # noqa: F401
 from transit_admin import TransitAdmin
 
 from advice import advised
 from certificates import HOST
-from kms import running_kms, wrong_secret
+from kms import wrong_secret
 from processes import clean_environment, output_of, run
-from services.openbao import OpenBao
-from services.pebble import Pebble
 from tls_material import DAY, NOW, make_key, written
 
 KEY = HOST.replace(".", "-")
@@ -23,31 +20,6 @@ KEY = HOST.replace(".", "-")
 def backends(*names):
     cases = [pytest.param(name, marks=() if name == "kmsd" else pytest.mark.slow) for name in names]
     return pytest.mark.parametrize("backend", cases, indirect=True)
-
-
-@pytest.fixture(scope="module")
-def pebble(tmp_path_factory):
-    with Pebble(tmp_path_factory.mktemp("acme") / "pebble") as ca:
-        yield ca
-
-
-@pytest.fixture
-def backend(request, binaries, tmp_path):
-    if request.param == "kmsd":
-        with running_kms(binaries, tmp_path / "kms") as kms:
-            yield SimpleNamespace(server=kms, environment={}, group="web")
-        return
-    node = OpenBao(tmp_path / "openbao")
-    request.addfinalizer(node.stop)
-    node.start()
-    yield TransitAdmin(binaries, [node], tmp_path)
-
-
-@pytest.fixture
-def group(binaries, nginx_module, backend, pebble, tmp_path):
-    with ServerGroup(binaries, nginx_module, backend, pebble, tmp_path) as group:
-        group.name = backend.group
-        yield group
 
 
 def bought_site(group):

@@ -7,30 +7,16 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from legos import install_lego
-from renewer_host import RenewerHost, ReportingServer, key_digest, names_of
+from renewer_host import ReportingServer, key_digest, names_of
 
 from advice import advised
 from processes import wait_until
-from services.pebble import Pebble
 from tls_material import key_der, make_key
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("set_up_host")]
 
 WWW = "www.example.com"
 KEY = "www-example-com"
-
-
-@pytest.fixture(scope="module")
-def pebble(tmp_path_factory):
-    with Pebble(tmp_path_factory.mktemp("acme") / "pebble") as ca:
-        yield ca
-
-
-@pytest.fixture
-def host(binaries, pebble, tmp_path):
-    with RenewerHost(binaries, pebble, tmp_path) as host:
-        host.setup()
-        yield host
 
 
 def listed(host, code=0):

@@ -8,7 +8,7 @@ import stat
 import pytest
 from fleet import metrics
 from legos import install_lego, lego_command
-from renewer_host import RenewerHost, ReportingServer, key_digest, names_of
+from renewer_host import ReportingServer, key_digest, names_of
 
 from advice import advised
 from tls_material import written
@@ -16,12 +16,6 @@ from tls_material import written
 pytestmark = pytest.mark.slow
 
 reports = pytest.mark.kmsd_only("DSM keeps no reports")
-
-
-@pytest.fixture
-def host(binaries, pebble, tmp_path):
-    with RenewerHost(binaries, pebble, tmp_path) as host:
-        yield host
 
 
 def files(folder) -> dict:

@@ -5,25 +5,18 @@ import subprocess
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
-from renewer_host import RenewerHost, ReportingServer, key_digest, names_of
+from renewer_host import ReportingServer, key_digest, names_of
 
 from advice import advised
 from processes import PATIENCE, run, wait_until
 from services.pebble import Pebble
 from tls_material import written
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("set_up_host")]
 
 reports = pytest.mark.kmsd_only("DSM keeps no reports")
 WWW, KEY = "www.example.com", "www-example-com"
 COMPROMISED = ["rotate", WWW, "--compromised", "--yes"]
-
-
-@pytest.fixture
-def host(binaries, pebble, tmp_path):
-    with RenewerHost(binaries, pebble, tmp_path) as host:
-        host.setup()
-        yield host
 
 
 def started(host, *arguments) -> subprocess.Popen:

@@ -3,18 +3,14 @@
 import json
 import re
 import subprocess
-from types import SimpleNamespace
 
 import pytest
 from cryptography import x509
-from server_group import ServerGroup
+from own_backend import backend  # noqa: F401
 from transit_admin import TransitAdmin
 
 from certificates import HOST
-from kms import running_kms
 from processes import PATIENCE, clean_environment, output_of, run
-from services.openbao import OpenBao
-from services.pebble import Pebble
 
 pytestmark = pytest.mark.slow
 
@@ -24,46 +20,19 @@ COMPROMISED = ("site", "rotate", HOST, "--compromised", "--yes")
 only_kmsd = pytest.mark.parametrize("backend", ["kmsd"], indirect=True)
 
 
-@pytest.fixture(scope="module")
-def pebble(tmp_path_factory):
-    with Pebble(tmp_path_factory.mktemp("acme") / "pebble") as ca:
-        yield ca
-
-
-@pytest.fixture(params=["kmsd", "openbao"])
-def backend(request, binaries, tmp_path):
-    if request.param == "kmsd":
-        with running_kms(binaries, tmp_path / "kms") as kms:
-            yield SimpleNamespace(server=kms, environment={}, group="web")
-        return
-    node = OpenBao(tmp_path / "openbao")
-    request.addfinalizer(node.stop)
-    node.start()
-    yield TransitAdmin(binaries, [node], tmp_path)
-
-
 @pytest.fixture
-def group(request, binaries, nginx_module, backend, pebble, tmp_path):
-    with ServerGroup(binaries, nginx_module, backend, pebble, tmp_path) as group:
-        group.name, group.env = backend.group, clean_environment(HOME=str(tmp_path), **group.trust)
-        group.web = group.add_certbot_server()
-        if "no_certificate" in request.node.name:
-            renewal = ("renew", "--force-renewal", "--reuse-key", "--no-random-sleep-on-renew")
-            run(*group.web.certbot, *renewal, env=clean_environment(REQUESTS_CA_BUNDLE=str(pebble.ca_file)))
-            group.web.nginx.reload()
-        group.set_up_renewer()
-        group.balance()
-        group.join(group.web, "--accept-loss")
-        group.renew()
-        group.sync()
-        yield group
-
-
-def renewer(group, *arguments, code=0) -> str:
-    """Runs kmsctl as root on the renewer, without a login."""
-    result = run(group.binaries.kmsctl, *arguments, group.state, env=group.env, check=False, timeout=300)
-    assert result.returncode == code, output_of(result)
-    return output_of(result)
+def group(request, group, backend, pebble):
+    group.web = group.add_certbot_server()
+    if "no_certificate" in request.node.name:
+        renewal = ("renew", "--force-renewal", "--reuse-key", "--no-random-sleep-on-renew")
+        run(*group.web.certbot, *renewal, env=clean_environment(REQUESTS_CA_BUNDLE=str(pebble.ca_file)))
+        group.web.nginx.reload()
+    group.set_up_renewer()
+    group.balance()
+    group.join(group.web, "--accept-loss")
+    group.renew()
+    group.sync()
+    return group
 
 
 def waiting_rotation(group) -> subprocess.Popen:
@@ -95,15 +64,15 @@ def test_the_timers_finish_a_killed_command(group, pebble):
     stolen = group.web.served()
     with group.web.traffic():
         waiting_rotation(group).kill()
-        renewer(group, "renewer", "run")
+        group.renewer("renewer", "run")
         assert signing_versions(group) == 3 and pebble.status(stolen.serial_number)["Status"] == "Valid"
-        for status in (renewer(group, "status", code=2), group.admin("status", code=2)):
+        for status in (group.renewer("status", code=2), group.admin("status", code=2)):
             assert "a stolen key can still sign" in status
         assert group.sync().public_key() != stolen.public_key()
-        renewer(group, "renewer", "run")
+        group.renewer("renewer", "run")
     assert pebble.status(stolen.serial_number).items() >= {"Status": "Revoked", "Reason": 1}.items()
     assert signing_versions(group) == 1
-    assert "stolen" not in renewer(group, "status", "--json")
+    assert "stolen" not in group.renewer("status", "--json")
 
 
 def test_no_certificate_of_a_stolen_key_stays_valid(group, pebble):
@@ -111,7 +80,7 @@ def test_no_certificate_of_a_stolen_key_stays_valid(group, pebble):
     files = [group.web.folder / f"letsencrypt/archive/{HOST}/cert{number}.pem" for number in (1, 2)]
     stolen = [*(x509.load_pem_x509_certificate(file.read_bytes()) for file in files), group.web.served()]
     with group.web.traffic():
-        tested = re.search(r'"serial" ?: ?"(\w+)"', renewer(group, "site", "renew", HOST, "--dry-run", "--json"))
+        tested = re.search(r'"serial" ?: ?"(\w+)"', group.renewer("site", "renew", HOST, "--dry-run", "--json"))
         process = waiting_rotation(group)
         group.sync()
         assert process.wait(PATIENCE) == 0, process.stderr.read()
@@ -125,7 +94,7 @@ def test_no_certificate_of_a_stolen_key_stays_valid(group, pebble):
 def test_a_hidden_version_is_not_taken_for_revoked(group):
     config = f"{group.name}/keys/{KEY}/config"
     group.kms.node.send("POST", config, {"min_decryption_version": 2})
-    assert "hides the versions" in renewer(group, *COMPROMISED, "--force", code=1)
+    assert "hides the versions" in group.renewer(*COMPROMISED, "--force", code=1)
 
 
 def test_one_command_replaces_all_keys_of_a_group(group, pebble):
@@ -134,8 +103,8 @@ def test_one_command_replaces_all_keys_of_a_group(group, pebble):
     add_site(group, SHOP)
     rows = json.loads(group.kms.run_kmsctl("site", "list", "--group", group.name, "--json", check=False).stdout)
     serials = {row["key"]: row.get("serial") for row in rows}
-    output = renewer(
-        group, "site", "rotate", "--all", "--group", group.name, "--compromised", "--yes", "--force", code=1
+    output = group.renewer(
+        "site", "rotate", "--all", "--group", group.name, "--compromised", "--yes", "--force", code=1
     )
     assert "bought.example.com has no certificate yet" in output
     for key in (KEY, SHOP.replace(".", "-")):
@@ -152,14 +121,14 @@ def test_a_served_name_is_not_dropped(group):
         block.write_text(text.replace("server_name", f"server_name {pattern}"))
         group.web.nginx.reload()
         group.sync()
-        assert f"{SHOP} is still served by {group.web.name}" in renewer(group, *drop, code=1)
-    renewer(group, *drop, "--force")
+        assert f"{SHOP} is still served by {group.web.name}" in group.renewer(*drop, code=1)
+    group.renewer(*drop, "--force")
     assert f"lacks the server name {SHOP}" in group.web("sync", code=2)
     add_site(group, HOST, SHOP)
     block.write_text(text)
     group.web.nginx.reload()
     group.sync()
-    renewer(group, *drop)
+    group.renewer(*drop)
     group.sync()
 
 
@@ -168,9 +137,9 @@ def test_a_broken_renewer_blocks_no_other_group(group):
     group.name = "shop"
     group.set_up_renewer()
     group.admin("app", "update", "shop-renewer", "--disable-login")
-    assert "the group shop is left out" in renewer(group, "site", "list", HOST)
-    assert "there is no site" in renewer(group, "site", "rotate", "typo.example.com", code=5)
-    renewer(group, *COMPROMISED, "--force")
+    assert "the group shop is left out" in group.renewer("site", "list", HOST)
+    assert "there is no site" in group.renewer("site", "rotate", "typo.example.com", code=5)
+    group.renewer(*COMPROMISED, "--force")
 
 
 @only_kmsd

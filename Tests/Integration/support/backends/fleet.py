@@ -3,21 +3,23 @@
 import os
 import re
 import shlex
-import shutil
 import signal
 import subprocess
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 import pytest
+from any_backend import environment
 from cryptography import x509
 from managed import CLOUDS, Manager, kind
+from server_group import ServerGroup
+from web_host import Host
 
 from certificates import HOST
-from clients.tls_client import Traffic, both_versions, connect
+from clients.tls_client import Traffic, both_versions
 from pages import code_block
-from processes import PATIENCE, output_of, run, wait_until
-from services.custom_nginx import CustomNginx, http, server
+from processes import PATIENCE, wait_until
+from services.custom_nginx import http, server
 from services.distant_kms import DistantKMS
 from tls_material import written
 
@@ -72,35 +74,29 @@ class Link(DistantKMS):
             self.on_response()
 
 
-class WebServer(CustomNginx):
-    def __init__(self, site: "Site", folder: Path, **settings):
-        self.site = site
-        self.tool = Manager(site.binaries, site.backend, folder, api_key=site.web_credential, **settings)
-        shutil.copy(site.binaries.module.with_name("libkms_openssl.so"), folder / "kms.so")
-        self.tool.env |= {"OPENSSL_MODULES": str(folder), "KMS_PKCS11_MODULE": str(site.binaries.module)}
-        self.tool.env |= site.trust_store
-        super().__init__(folder / "nginx", self.tool.env, site.nginx_module)
-        self.file, self.metrics = folder / "site.pem", folder / "deploy.prom"
-        self.configure(http(server(self.port, self.file, self.file)))
+class AgentHost(Host):
+    """It gets the site's key and chain from `kmsctl agent deploy`, as one file."""
+
+    def __init__(self, group: ServerGroup, folder: Path, site: "Site", **settings):
+        super().__init__(group, folder)
+        self.site, self.clients = site, site.clients
+        self.site_file, self.metrics = folder / "site.pem", folder / "deploy.prom"
+        self.env |= environment(self.backend, self.settings.parent, api_key=site.web_credential, **settings)
+        self.env |= site.trust_store
+        self.nginx.configure(http(server(self.port, self.site_file, self.site_file)))
 
     def deploy(self, *options, code: int = 0) -> str:
         """Like the unit, it does not reload a stopped server, and names no slot."""
-        nginx = shlex.join(["nginx", "-c", str(self.configuration)])
-        result = run(
-            self.tool.program, "agent", "deploy", self.site.key, "--output", self.file, "--metrics-file", self.metrics,
-            "--test-command", f"{nginx} -t -q", "--reload-command", f"{nginx} -s reload" if self.master() else "true",
-            *self.site.chain_options, *options, env=self.tool.env, check=False,
+        nginx = shlex.join(["nginx", "-c", str(self.nginx.configuration)])
+        reload = f"{nginx} -s reload" if self.nginx.master() else "true"
+        return self.kmsctl(
+            "agent", "deploy", self.site.key, "--output", self.site_file, "--metrics-file", self.metrics,
+            "--test-command", f"{nginx} -t -q", "--reload-command", reload, *self.site.chain_options, *options,
+            code=code,
         )  # fmt: skip
-        assert result.returncode == code, output_of(result)
-        return output_of(result)
 
     def installed(self) -> x509.Certificate:
-        return x509.load_pem_x509_certificate(self.file.read_bytes())
-
-    def served(self) -> x509.Certificate:
-        """The handshake verifies the chain, the name and the key."""
-        with connect(self.port, self.site.clients[1]) as connection:
-            return x509.load_der_x509_certificate(connection.getpeercert(binary_form=True))
+        return x509.load_pem_x509_certificate(self.site_file.read_bytes())
 
     def follow(self) -> x509.Certificate:
         self.deploy()
@@ -111,9 +107,10 @@ class WebServer(CustomNginx):
 class Site(ExitStack):
     """One key. The renewal machine reaches the CA, and a KMS that is no cloud's, through a `Link`."""
 
-    def __init__(self, binaries, nginx_module, backend, pebble, folder: Path, key: str):
+    def __init__(self, group: ServerGroup, key: str):
         super().__init__()
-        self.binaries, self.nginx_module, self.backend, self.pebble = binaries, nginx_module, backend, pebble
+        binaries, backend, pebble, folder = group.binaries, group.backend, group.pebble, group.folder
+        self.group, self.binaries, self.backend, self.pebble = group, binaries, backend, pebble
         self.folder, self.key, self.metrics = folder, key, folder / "renew.prom"
         self.clients = both_versions(pebble.root)
         self.admin = Manager(binaries, backend, folder / "admin")
@@ -132,7 +129,7 @@ class Site(ExitStack):
         self.renewer.env["LEGO_CA_CERTIFICATES"] = str(pebble.ca_file)
         self.challenge = ["--http", "--http.port", f"127.0.0.1:{pebble.challenge_port}"]
         self.names = ["--domain", HOST]
-        self.servers: list[WebServer] = []
+        self.servers: list[AgentHost] = group.servers
 
     def arguments(self, *options) -> list:
         return [
@@ -204,19 +201,19 @@ class Site(ExitStack):
         assert code in (0, -signal.SIGKILL)
         return code != 0
 
-    def add_server(self, **settings) -> WebServer:
-        nginx = WebServer(self, self.folder / f"web-{len(self.servers)}", **settings)
-        nginx.deploy()
-        self.servers.append(self.enter_context(nginx))
-        return nginx
+    def add_server(self, **settings) -> AgentHost:
+        web = self.group.add_host(kind=AgentHost, site=self, **settings)
+        web.deploy()
+        self.enter_context(web.nginx)
+        return web
 
     def follow(self) -> x509.Certificate:
         """Runs the agent of each running server, and returns the certificate that all then serve."""
-        (certificate,) = {nginx.follow() for nginx in self.servers if nginx.master()}
+        (certificate,) = {web.follow() for web in self.servers if web.nginx.master()}
         return certificate
 
     @contextmanager
-    def traffic(self, servers: list[WebServer] | None = None):
+    def traffic(self, servers: list[AgentHost] | None = None):
         """Constant handshakes, of which none may fail."""
         with ExitStack() as stack:
             clients = [Traffic(one.port, self.clients, threads=2, pause=0.05) for one in servers or self.servers]

@@ -5,7 +5,7 @@ import json
 import shutil
 from pathlib import Path
 
-from key_file_host import Host
+from web_host import Host
 
 from processes import clean_environment, output_of, run
 

@@ -4,9 +4,9 @@ import socket
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from key_file_host import Host
 from recorded_failure import record_failure, renewer_environment
 from recorded_host import LIFETIME, make_host, sample_of, text_of_configuration
+from web_host import Host
 
 from processes import output_of, run, wait_until, without_root
 from services.pebble import Pebble

@@ -4,10 +4,10 @@ import hashlib
 import re
 from contextlib import contextmanager
 from pathlib import Path
-from types import SimpleNamespace
 
-from key_file_host import Host
 from managed import pem
+from server_group import ServerGroup, kmsd_backend
+from web_host import Host
 
 from certificates import HOST
 from clients.tls_client import both_versions
@@ -22,11 +22,14 @@ LIFETIME = 20 * 365 * DAY
 NOT_RECORDED = re.compile(r".*\.(so|log|out|err|pid|pid\.kms)")
 
 
-def make_host(kms, nginx_module: Path, folder: Path) -> Host:
-    folder.mkdir()
-    (folder / nginx_module.name).symlink_to(nginx_module.resolve())
-    backend = SimpleNamespace(server=kms, environment={}, signatures=kms.signatures)
-    return Host(kms.binaries, folder / nginx_module.name, backend, folder)
+@contextmanager
+def make_host(kms, nginx_module: Path, folder: Path):
+    """NGINX loads its module by a link in the folder, so that the samples name no other path."""
+    module = folder / nginx_module.name
+    with ServerGroup(kms.binaries, module, kmsd_backend(kms), folder) as group:
+        web = group.add_host(folder)
+        module.symlink_to(nginx_module.resolve())
+        yield web
 
 
 def record_host(kms, nginx_module: Path, folder: Path) -> dict:

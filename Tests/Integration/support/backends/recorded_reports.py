@@ -21,8 +21,7 @@ def reporting_group(binaries, nginx_module: Path, folder: Path):
         stack.callback(node.stop)
         admin = TransitAdmin(binaries, [node], folder)
         pebble = stack.enter_context(Pebble(folder / "cluster-ca"))
-        group = stack.enter_context(ServerGroup(binaries, nginx_module, admin, pebble, folder))
-        group.name = admin.group
+        group = stack.enter_context(ServerGroup(binaries, nginx_module, admin, folder, pebble))
         group.thumbprint = group.set_up_renewer()
         web = group.add_server()
         web.add_site()

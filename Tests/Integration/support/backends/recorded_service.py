@@ -8,9 +8,9 @@ from contextlib import contextmanager
 from hashlib import sha256
 from pathlib import Path
 
-from key_file_host import Host
 from recorded_fleet import as_renewer, follower
 from recorded_host import restored_host
+from web_host import Host
 
 from processes import Service, free_port, is_listening, output_of, run, wait_until
 

@@ -17,10 +17,10 @@ from fleet import Link
 
 from kms import running_kms
 from processes import clean_environment, output_of, run, without_root
+from stored_sites import store_chain
 from tls_material import make_ca, make_key, written
 
 DAY = timedelta(days=1)
-NOTES = "chain-notes"
 
 
 def key_digest(certificate: x509.Certificate) -> str:
@@ -139,15 +139,7 @@ class RenewerHost(ExitStack):
         return "Bearer " + self.kms.ask("POST", "/sys/v1/session/auth", None, f"Basic {api_key}")["access_token"]
 
     def store_chain(self, key: str, certificate: x509.Certificate, group_id: str, **record):
-        """Stores a chain with a site's record, as adoption does."""
-        der = certificate.public_bytes(serialization.Encoding.DER)
-        notes = {"chain": hashlib.sha256(der).hexdigest(), "site": {"renewal": "renewer"} | record}
-        body = {
-            "name": f"{key}-cert", "obj_type": "CERTIFICATE", "group_id": group_id,
-            "key_ops": ["VERIFY", "APPMANAGEABLE"], "value": base64.b64encode(der).decode(),
-            "custom_metadata": {NOTES: base64.b64encode(json.dumps(notes).encode()).decode()},
-        }  # fmt: skip
-        self.kms.ask("PUT", "/crypto/v1/keys", body)
+        store_chain(self.kms, group_id, key, certificate, {"renewal": "renewer"} | record)
 
     def adopt(self, name: str, days_left=80, key=None, certificate=None, manageable=True, group_id=None, **record):
         """A site whose key was on a disk. By default, its certificate lasts 90 days."""

@@ -1,12 +1,13 @@
-"""Web servers of one group behind a round-robin balancer for HTTP, and their renewer."""
+"""The web servers of one KMS. With Pebble, they can have a renewer and a round-robin balancer for HTTP."""
 
 import http.client
 import json
 import uuid
 from contextlib import ExitStack
 from pathlib import Path
+from types import SimpleNamespace
 
-from key_file_host import Host
+from web_host import Host
 
 from certificates import HOST
 from processes import clean_environment, output_of, run
@@ -17,19 +18,41 @@ ADDRESSES = [f"127.0.0.{number}" for number in range(11, 15)]
 TOKEN = "a-token_of_at_least_128_bits"
 
 
+def kmsd_backend(kms, **more) -> SimpleNamespace:
+    """A running kmsd as the backend of a `ServerGroup`."""
+    return SimpleNamespace(server=kms, environment={}, signatures=kms.signatures, **more)
+
+
 class ServerGroup(ExitStack):
-    def __init__(self, binaries, nginx_module, backend, pebble, folder: Path):
+    """It builds all hosts, and stops them at its end. It has the name of the backend's `group`, if there is one."""
+
+    def __init__(self, binaries, nginx_module, backend, folder: Path, pebble=None):
         super().__init__()
-        self.binaries, self.module, self.backend, self.pebble, self.folder = (
-            binaries, nginx_module, backend, pebble, folder,
-        )  # fmt: skip
-        self.kms, self.name, self.servers = backend.server, f"group-{uuid.uuid4().hex[:8]}", []
-        self.directory = f"https://127.0.0.1:{pebble.port}/dir"
-        self.state = f"--state={folder}/renewer"
-        self.trust = {"LEGO_CA_CERTIFICATES": str(pebble.ca_file), "SSL_CERT_FILE": str(pebble.root)}
+        self.binaries, self.nginx_module, self.backend = binaries, nginx_module, backend
+        self.kms, self.folder, self.pebble, self.servers = backend.server, folder, pebble, []
+        self.name = getattr(backend, "group", f"group-{uuid.uuid4().hex[:8]}")
+        self.state, self.trust = f"--state={folder}/renewer", {}
+        if pebble:
+            self.directory = f"https://127.0.0.1:{pebble.port}/dir"
+            self.trust = {"LEGO_CA_CERTIFICATES": str(pebble.ca_file), "SSL_CERT_FILE": str(pebble.root)}
+        # That of the renewer's machine.
+        self.env = clean_environment(HOME=str(folder), **self.trust)
+
+    def add_host(self, folder: Path | None = None, kind: type[Host] = Host, **options) -> Host:
+        """NGINX is stopped. `kind` is a subclass with the commands of some tests, and gets the options."""
+        folder = folder or self.folder / f"web{len(self.servers) + 1}"
+        folder.mkdir(exist_ok=True)
+        self.servers.append(self.enter_context(kind(self, folder, **options)))
+        return self.servers[-1]
 
     def admin(self, *arguments, code: int = 0) -> str:
         result = self.kms.run_kmsctl(*arguments, check=False, timeout=300, **self.trust)
+        assert result.returncode == code, output_of(result)
+        return output_of(result)
+
+    def renewer(self, *arguments, code: int = 0) -> str:
+        """Runs kmsctl as root on the renewer, without a login."""
+        result = run(self.binaries.kmsctl, *arguments, self.state, env=self.env, check=False, timeout=300)
         assert result.returncode == code, output_of(result)
         return output_of(result)
 
@@ -44,16 +67,14 @@ class ServerGroup(ExitStack):
         return self.admin("renewer", "run", self.state, "--site", HOST, "--force", code=code)
 
     def add_server(self) -> Host:
-        folder = self.folder / f"web{len(self.servers) + 1}"
-        folder.mkdir()
-        web = self.enter_context(Host(self.binaries, self.module, self.backend, folder))
-        web.address = ADDRESSES[len(self.servers)]
+        """A host that trusts Pebble, and has its own address for HTTP."""
+        web = self.add_host()
+        web.address = ADDRESSES[len(self.servers) - 1]
         web.options = web.renewal(self.pebble)
         web.redirect = web.root / "sites/redirect"
         web.redirect.write_text(
             f"server {{\n listen {web.address}:{self.pebble.challenge_port};\n return 301 https://$host/;\n}}\n"
         )
-        self.servers.append(web)
         return web
 
     def add_certbot_server(self) -> Host:

@@ -1,4 +1,4 @@
-"""A web server whose sites begin with key files."""
+"""A machine with NGINX, the provider and kmsctl."""
 
 import json
 import re
@@ -19,8 +19,11 @@ from tls_material import DAY, NOW, make_ca, make_key, written
 
 
 class Host(ExitStack):
-    def __init__(self, binaries, nginx_module, backend, folder: Path):
+    """`ServerGroup.add_host` builds it, without a slot or a site. Calling it runs `kmsctl nginx`."""
+
+    def __init__(self, group, folder: Path):
         super().__init__()
+        binaries, backend = group.binaries, group.backend
         self.binaries, self.backend, self.folder, self.kms = binaries, backend, folder, backend.server
         self.name, self.file = f"web-{uuid.uuid4().hex[:8]}", folder / "web.kms"
         shutil.copy(binaries.module.with_name("libkms_openssl.so"), folder / "kms.so")
@@ -33,7 +36,7 @@ class Host(ExitStack):
             HOME=str(folder),
             **backend.environment,
         )
-        self.nginx = CustomNginx(folder / "nginx", self.env, nginx_module)
+        self.nginx = CustomNginx(folder / "nginx", self.env, group.nginx_module)
         self.root, self.port, self.http_port = self.nginx.directory, self.nginx.port, free_port()
         (self.root / "sites").mkdir()
         self.ca = make_ca()
@@ -73,6 +76,11 @@ class Host(ExitStack):
             f"--acme-server=https://127.0.0.1:{pebble.port}/dir",
         ]
 
+    def kmsctl(self, *arguments, code: int = 0) -> str:
+        result = run(self.binaries.kmsctl, *arguments, env=self.env, check=False)
+        assert result.returncode == code, output_of(result)
+        return output_of(result)
+
     def command(self, verb: str, *options) -> list:
         return [self.binaries.kmsctl, "nginx", verb, "--nginx-conf", self.nginx.configuration, *options]
 
@@ -86,9 +94,7 @@ class Host(ExitStack):
 
     def cert(self, verb: str, *options, code: int = 0) -> str:
         site = ("--site", HOST, "--nginx-conf", self.nginx.configuration)
-        result = run(self.binaries.kmsctl, "cert", verb, *site, *options, env=self.env, check=False)
-        assert result.returncode == code, output_of(result)
-        return output_of(result)
+        return self.kmsctl("cert", verb, *site, *options, code=code)
 
     def status(self) -> dict:
         """The first row."""
