@@ -3,6 +3,7 @@
 import shutil
 import sys
 import tempfile
+import uuid
 from pathlib import Path
 
 import pytest
@@ -15,7 +16,7 @@ from kms import running_kms  # noqa: E402
 from plus_api import PlusAPI  # noqa: E402
 from processes import free_port  # noqa: E402
 from kmsd_checks.small_disk import SmallDisk  # noqa: E402
-from tls_material import make_ca  # noqa: E402
+from tls_material import make_ca, make_key  # noqa: E402
 
 
 @pytest.fixture(scope="module")
@@ -28,6 +29,20 @@ def agent_kms(binaries, tmp_path_factory):
 @pytest.fixture(scope="module")
 def ca():
     return make_ca()
+
+
+@pytest.fixture
+def host(agent_kms, ca) -> str:
+    """A new host name, whose key and certificate are in the KMS."""
+    name = f"host{uuid.uuid4().hex[:8]}.example"
+    agent_kms.bring(name, ca, make_key())
+    return name
+
+
+@pytest.fixture(scope="module")
+def stored_host(request, agent_kms, ca):
+    """The KMS has a key and a certificate for the test file's `HOST`."""
+    agent_kms.bring(request.module.HOST, ca, make_key())
 
 
 @pytest.fixture

@@ -19,14 +19,6 @@ pytestmark = pytest.mark.slow
 OLD = "what was there before"
 
 
-@pytest.fixture
-def host(request, agent_kms, ca):
-    """A host whose key and certificate are in the KMS."""
-    name = f"{request.node.name.split('[')[0].replace('_', '-')}.example"
-    agent_kms.bring(name, ca, make_key())
-    return name
-
-
 def refused(agent, api, host, *more, code: int, words: str):
     """The agent fails so, and the old entry is still there."""
     api.zones[ZONE][host] = OLD

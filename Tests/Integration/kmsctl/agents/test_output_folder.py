@@ -8,17 +8,11 @@ from pathlib import Path
 import pytest
 from agent_kms import into, of
 from processes import run, wait_until
-from tls_material import make_key
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("stored_host")]
 
 HOST = "folder.example"
 WORKERS = grp.getgrnam("www-data").gr_gid
-
-
-@pytest.fixture(scope="module", autouse=True)
-def host(agent_kms, ca):
-    agent_kms.bring(HOST, ca, make_key())
 
 
 def alone(folder: Path, *arguments) -> list:

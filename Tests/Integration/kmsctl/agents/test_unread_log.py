@@ -9,16 +9,10 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from agent_kms import ZONE, keyval
 from processes import run, wait_until
-from tls_material import make_key
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("stored_host")]
 
 HOST = "unread.example"
-
-
-@pytest.fixture(scope="module", autouse=True)
-def host(agent_kms, ca):
-    agent_kms.bring(HOST, ca, make_key())
 
 
 @pytest.fixture(params=["full", "closed"])

@@ -1,7 +1,5 @@
 """What --watch removes, and what it must not: a typo or a lost right never takes a working host off the net."""
 
-from itertools import count
-
 import pytest
 from agent_kms import APP, GROUP, ZONE, Agent, assert_serves, hosts_file, keyval
 from processes import wait_until
@@ -9,15 +7,6 @@ from test_ephemeral import HOST, ephemeral, issuer  # noqa: F401
 from tls_material import make_key
 
 pytestmark = pytest.mark.slow
-
-NUMBERS = count()
-
-
-@pytest.fixture
-def host(agent_kms, ca):
-    name = f"kept{next(NUMBERS)}.example"
-    agent_kms.bring(name, ca, make_key())
-    return name
 
 
 def looks(agent: Agent, api, number: int = 4):

@@ -10,7 +10,6 @@ from playwright.sync_api import expect
 
 from backends.reported_fleet import DAY, ReportedFleet
 from clients.browser import Visitor
-from kms import running_kms
 from kmsd_checks.fake_clock import own_clock
 from kmsd_checks.troubled_fleet import HOUR
 from processes import run, wait_until
@@ -21,9 +20,8 @@ NO_EXPIRY = "No keys or certificates expire within 30 days."
 
 
 @pytest.fixture
-def kms(binaries, tmp_path):
-    with running_kms(binaries, tmp_path / "kms") as empty:
-        yield empty
+def kms(empty_kms):
+    return empty_kms
 
 
 @pytest.fixture

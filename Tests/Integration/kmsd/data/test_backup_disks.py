@@ -6,7 +6,7 @@ from contextlib import closing
 import pytest
 from recorded_kmsd import assert_is_whole, facts_of, restored_kmsd, serving
 
-from kms import KMS, running_kms
+from kms import KMS
 from kmsd_api import sum_metric
 from kmsd_checks.small_disk import HungFolder, LoopDisk
 from processes import output_of, run, wait_until
@@ -15,14 +15,6 @@ from releases import NEWEST, RELEASES, SAMPLES
 pytestmark = pytest.mark.slow
 
 SIGN = ("POST", "/crypto/v1/sign", {"key": {"name": "www"}, "hash_alg": "SHA256", "data": "AAAA"})
-
-
-@pytest.fixture
-def kms(binaries, tmp_path):
-    with running_kms(binaries, tmp_path / "kms") as kms:
-        kms.run_kmsctl("group", "create", "web")
-        generate(kms, "www")
-        yield kms
 
 
 def generate(kms, name: str):

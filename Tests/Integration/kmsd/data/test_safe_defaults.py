@@ -4,19 +4,9 @@ import shutil
 import sqlite3
 from contextlib import closing
 
-import pytest
-
 from advice import advised
 from kms import running_kms
 from processes import output_of, run, wait_until
-
-
-@pytest.fixture
-def kms(binaries, tmp_path):
-    with running_kms(binaries, tmp_path / "kms") as kms:
-        kms.run_kmsctl("group", "create", "web")
-        kms.run_kmsctl("key", "generate", "www", "--type", "ec", "--group", "web")
-        yield kms
 
 
 def backups_of(kms) -> list[bytes]:

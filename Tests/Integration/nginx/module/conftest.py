@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from clients.tls_client import both_versions
+from samples import engines_directory
 from services.distant_kms import DistantKMS
 from services.pausing_nginx import PausingNginx
 
@@ -35,3 +36,9 @@ def nginx(binaries, nginx_module, kms, distant, authority):
         finally:
             print(server.error_log()[-5000:])
         assert server.crashes() == []
+
+
+@pytest.fixture
+def libp11(nginx):
+    """NGINX finds libp11's engine."""
+    (nginx.directory / "pkcs11.so").symlink_to(f"{engines_directory()}/pkcs11.so")

@@ -5,20 +5,13 @@ import pytest
 from clients.tls_client import visit
 from kms import P256_KEY, RSA_KEY
 from processes import output_of, run
-from samples import engines_directory
 from services.custom_nginx import http, server
 from services.overlap import assert_handshakes_overlap
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("libp11")]
 
 SOFTHSM = "/usr/lib/softhsm/libsofthsm2.so"
 CNF = "openssl_conf=a\n[a]\nengines=b\n[b]\npkcs11=c\n[c]\nPIN=1234\ninit=1\n"
-
-
-@pytest.fixture
-def nginx(nginx):
-    (nginx.directory / "pkcs11.so").symlink_to(f"{engines_directory()}/pkcs11.so")
-    return nginx
 
 
 def own_site(nginx, key_id=f"label_{P256_KEY}", name=P256_KEY):

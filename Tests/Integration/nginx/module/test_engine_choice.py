@@ -4,17 +4,12 @@ import pytest
 
 from kms import P256_KEY, write_configuration
 from processes import output_of, run
-from samples import engines_directory
 from services.custom_nginx import http, server
+
+pytestmark = pytest.mark.usefixtures("libp11")
 
 SOFTHSM = "/usr/lib/softhsm/libsofthsm2.so"
 OUR_TOKEN = "token=Fortanix%20Token"
-
-
-@pytest.fixture
-def nginx(nginx):
-    (nginx.directory / "pkcs11.so").symlink_to(f"{engines_directory()}/pkcs11.so")
-    return nginx
 
 
 def remove_api_key(nginx):
