@@ -60,9 +60,10 @@ extension Token {
             if face.objectClass != CKO_PUBLIC_KEY { try requireUsage(of: face, in: actual, what) }
             for type in WantedFlags.types {
                 guard let value = face.given[type] ?? face.defaults[type], actual[type] != nil,
-                    actual.flag(type) != value,
-                    type == CKA_EXTRACTABLE || value == WantedFlags.protections.contains(type)
+                    actual.flag(type) != value
                 else { continue }
+                let restrictsKey = WantedFlags.protections.contains(type) ? value : !value
+                guard restrictsKey || type == CKA_EXTRACTABLE else { continue }
                 if key.isChangeable, let row = AttributeTable.row(type), let name = row.storedName {
                     specification.attributes[prefix + name] = row.stored([value ? CK_TRUE : CK_FALSE])
                 } else if face.given[type] != nil {

@@ -152,9 +152,9 @@ package final class MultiPart: Sendable {
         // Whoever has most makes room for the others, at work or not.
         let most = Dictionary(grouping: left, by: \.owner).values.max { $0.count < $1.count } ?? []
         let isModest = own.count < most.count / 2
-        for (group, count, limit) in [
-            (own, own.count, MultiPart.ownerLimit), (most, left.count, MultiPart.limit),
-        ] where count >= limit {
+        func evictOne(of group: [(id: [UInt8], owner: String, isOver: Bool, idle: Duration)], limit: Int)
+            throws(KMSError)
+        {
             let victim = group.max { ($0.isOver ? 1 : 0, $0.idle) < ($1.isOver ? 1 : 0, $1.idle) }
             guard let victim, victim.isOver || victim.idle >= MultiPart.busyTime || isModest else {
                 throw KMSError(
@@ -163,6 +163,8 @@ package final class MultiPart: Sendable {
             }
             drop([victim.id])
         }
+        if own.count >= MultiPart.ownerLimit { try evictOne(of: own, limit: MultiPart.ownerLimit) }
+        if left.count >= MultiPart.limit { try evictOne(of: most, limit: MultiPart.limit) }
     }
 
     /// Remembers what is kept to be answered again, and drops the oldest of it when it gets too much.
