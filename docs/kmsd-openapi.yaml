@@ -2823,7 +2823,6 @@ components:
         version: { $ref: '#/components/schemas/ReportText' }
         sites: { type: array, maxItems: 5000, items: { $ref: '#/components/schemas/ReportedSite' } }
         challenges: { $ref: '#/components/schemas/ReportedChallenges' }
-        problem: { allOf: [ { $ref: '#/components/schemas/ReportText' } ], description: A failure that `findings` may lack. Only 0.5.0 and earlier send it. }
         starts: { type: boolean, description: Whether NGINX would start again. Absent if that was not tested. }
         lacks_nginx: { type: boolean, description: The machine has only services }
         second_kms: { $ref: '#/components/schemas/SecondKMSs' }

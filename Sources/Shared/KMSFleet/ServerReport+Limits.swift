@@ -53,7 +53,7 @@ extension ServerReport {
         report.predates_restore = nil
         report.host = try clean(host, "host")
         report.version = try clean(version, "version")
-        report.problem = try cleanIfAny(problem, "problem")
+
         try Self.check(count: second_kms?.count ?? 0, of: "second_kms", limit: Self.maxSecondKMSs)
         for (index, second) in (second_kms ?? []).enumerated() {
             report.second_kms?[index].endpoint = try clean(second.endpoint, "second_kms.endpoint")

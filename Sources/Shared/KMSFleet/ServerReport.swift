@@ -97,8 +97,7 @@ package struct ServerReport: Codable, Equatable, Sendable {
     package var version: String
     package var sites: [Site] = []
     package var challenges: Challenges?
-    /// A failure that concerns no single site, in a report of 0.5.0 or earlier. It may be missing from `findings`.
-    package var problem: String?
+
     /// Whether NGINX would start again; nil if that was not tested.
     package var starts: Bool?
     /// True if the machine has only services, and so answers no challenge.

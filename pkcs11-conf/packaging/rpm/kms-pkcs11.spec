@@ -113,7 +113,7 @@ if [ "$1" = 0 ] && [ "$(readlink $link)" = /usr/lib/kms-pkcs11/kms_openssl.so ];
     rmdir /usr/lib/engines 2>/dev/null || :
 fi
 
-%pre -n kmsctl -f %{staged}/kmsctl.pre
+%pre -n kmsctl
 # A renewer runs lego as this user.
 getent passwd kms-renewer >/dev/null ||
     useradd --system --user-group --home-dir /nonexistent --no-create-home --shell /usr/sbin/nologin kms-renewer

@@ -54,7 +54,7 @@ extension ReceivedReport {
     /// The first failure that no entry of a site shows.
     var problem: String? {
         let failures = (header.findings ?? []).filter { $0.level == .failure }
-        guard header.problem == nil, !failures.isEmpty else { return header.problem }
+        guard !failures.isEmpty else { return nil }
         let states = Set(sites.filter(\.site.isFailure).map(\.site.state))
         return failures.first { !states.contains($0.kind?.name ?? "") }?.detail
     }

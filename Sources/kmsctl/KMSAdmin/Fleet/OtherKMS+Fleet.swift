@@ -15,14 +15,15 @@ extension OtherKMS {
     /// Senders and readers use the cluster's clock, so that their own ones neither cause nor hide an alarm.
     private var clusterTime: Int64 { Timestamp.now.seconds + clockOffset }
 
-    /// The administrator's policy of an earlier release lacks the mount. The group then works without reports.
+    /// A rotation relies on the reports, so a policy that lacks their mount is an error.
     func enableReports(for holder: RoleHolder) throws {
         do {
             try backend.reportStore?.enableReports(for: holder, deadline: deadline)
         } catch {
             guard error.kind == .forbidden || error.kind == .conflict else { return try perform { throw error } }
-            let remedy = error.remedy ?? "Use the administrator's policy of openbao.md, and repeat this command."
-            Output.note("warning: the reports of \(holder.name) are off: \(error.message). \(remedy)")
+            throw CommandFailure(
+                .refused, "cannot set up the reports of \(holder.name): \(error.message)",
+                remedy: error.remedy ?? "Use the administrator's policy of openbao.md, and repeat this command.")
         }
     }
 

@@ -87,14 +87,20 @@ class Reporter:
         finally:
             rest.close()
 
-    def body(self, entries: list[dict] | None = None, **fields) -> dict:
+    def body(self, entries: list[dict] | None = None, problem: str | None = None, **fields) -> dict:
+        if problem is not None:
+            fields["findings"] = [failed_run(problem)]
         sites = [site.entry() for site in self.fleet.sites] if entries is None else entries
         return {"role": self.role, "host": self.name, "version": "1.0.0", "sites": sites} | fields
 
     def report(self, entries: list[dict] | None = None, **fields):
-        """`fields` are those of the report, such as `host`, `problem` and `challenges`."""
+        """`fields` are those of the report, such as `host` and `challenges`. A `problem` becomes a failed run."""
         answer = self.ask("PUT", REPORT, self.body(entries, **fields))
         assert answer.status == 204, f"{answer.status} {answer.text}"
+
+
+def failed_run(detail: str) -> dict:
+    return {"question": "renewal", "level": "failure", "kind": "run-failed", "subjects": [], "detail": detail}
 
 
 class ReportedFleet:
