@@ -120,9 +120,14 @@ let package = Package(
             "KMSAdmin", in: .kmsctl, dependencies: Layer.commands + ["CLibSSL"],
             swiftSettings: Compile.withoutFoundation),
         .source("KMSAgents", in: .kmsctl, dependencies: Layer.admin, swiftSettings: Compile.withoutFoundation),
-        .source("KMSNginx", in: .kmsctl, dependencies: Layer.admin, swiftSettings: Compile.withoutFoundation),
+        .source("KMSHealth", in: .kmsctl, dependencies: Layer.admin, swiftSettings: Compile.withoutFoundation),
         .source(
-            "KMSSites", in: .kmsctl, dependencies: Layer.admin + ["KMSNginx"], swiftSettings: Compile.withoutFoundation),
+            "KMSRenewal", in: .kmsctl, dependencies: Layer.admin + ["KMSHealth"],
+            swiftSettings: Compile.withoutFoundation),
+        .source("KMSServing", in: .kmsctl, dependencies: Layer.renewal, swiftSettings: Compile.withoutFoundation),
+        .source("KMSNginx", in: .kmsctl, dependencies: Layer.serving, swiftSettings: Compile.withoutFoundation),
+        .source("KMSServices", in: .kmsctl, dependencies: Layer.serving, swiftSettings: Compile.withoutFoundation),
+        .source("KMSSites", in: .kmsctl, dependencies: Layer.servers, swiftSettings: Compile.withoutFoundation),
         .source("KMSDoctor", in: .kmsctl, dependencies: Layer.sites, swiftSettings: Compile.withoutFoundation),
         .program(
             "kmsctl", in: .kmsctl, dependencies: Layer.sites + ["CVersion", "KMSAgents", "KMSDoctor"],
@@ -163,7 +168,10 @@ enum Layer {
     static let client: [Target.Dependency] = backend + ["KMSClient"]
     static let commands: [Target.Dependency] = client + ["CommandSupport", "KMSChains", "KMSFleet"]
     static let admin: [Target.Dependency] = commands + ["KMSAdmin"]
-    static let sites: [Target.Dependency] = admin + ["KMSNginx", "KMSSites"]
+    static let renewal: [Target.Dependency] = admin + ["KMSHealth", "KMSRenewal"]
+    static let serving: [Target.Dependency] = renewal + ["KMSServing"]
+    static let servers: [Target.Dependency] = serving + ["KMSNginx", "KMSServices"]
+    static let sites: [Target.Dependency] = servers + ["KMSSites"]
     static let testSupport: [Target.Dependency] = admin + ["TestSupport", "TestTiers"]
     static let store: [Target.Dependency] = base + ["KMSStore"]
     static let server: [Target.Dependency] =

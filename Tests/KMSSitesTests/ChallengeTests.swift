@@ -2,8 +2,6 @@
 import Foundation
 import KMSChains
 import KMSFleet
-import KMSNginx
-import KMSSites
 import TestSupport
 import Testing
 

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import KMSAdmin
 import KMSNginx
-import KMSSites
 import Testing
 
 @Suite struct ConfigurationEditorTests {

@@ -4,7 +4,7 @@ import KMSAdmin
 import KMSChains
 import KMSModel
 import KMSNginx
-import KMSSites
+import KMSServing
 import KMSSupport
 import OpenSSLCrypto
 import TestSupport

@@ -4,9 +4,10 @@ import Foundation
 import KMSAdmin
 import KMSChains
 import KMSFleet
+import KMSHealth
 import KMSModel
 import KMSNginx
-import KMSSites
+import KMSServing
 import KMSSupport
 import OpenSSLCrypto
 import TestSupport
@@ -21,6 +22,9 @@ final class FaultyServer: ServerControl {
     /// The chain with which NGINX loads, but completes no handshake.
     var unusable: CertificateChain?
     var trustsCA = true
+    var restartSeconds = 0
+    /// Sees each handshake first, and can fail it.
+    var intercept: (TLSProbe) -> TLSProbe.Failure? = { _ in nil }
     /// The real NGINX, for the test of the next start.
     var program: NginxProgram?
     /// Whether a site needs a recent sync.
@@ -58,7 +62,7 @@ final class FaultyServer: ServerControl {
     func install(_ chain: CertificateChain, reloads: Bool = true) throws {
         let reference = try #require(try kms.view(kms.key("www")).reference())
         try write(reference + String(decoding: chain.pem(), as: UTF8.self), to: siteFile)
-        if reloads { _ = try web.reload(nil, seconds: 0) }
+        if reloads { _ = try web.reload(watchingWorkers: false, seconds: 0) }
     }
 
     /// A chain that is newer than all earlier ones. By default, it is the site's next one.
@@ -87,8 +91,9 @@ final class FaultyServer: ServerControl {
         return CertificateRules(in: context, anchors: anchors) { self.web.clock.time }
     }
 
-    func observer() throws -> Observer {
-        var host = SiteHost(try nginx(), rules: try rules())
+    func machine() throws -> Machine {
+        var host = MachineSettings(rules: try rules())
+        host.restartSeconds = restartSeconds
         host.acmeClient = { _ in self.web }
         host.session = { _ in
             SharedSession {
@@ -96,20 +101,26 @@ final class FaultyServer: ServerControl {
                 return self.kms
             }
         }
-        let observer = try Observer(host)
+        return try Machine(nginx(), host)
+    }
+
+    func observer() throws -> Observer {
+        let observer = try Observer(machine())
         if checksSchedule { observer.timers = Timers() }
         return observer
     }
 
     @discardableResult
     func sync(_ options: SiteSync.Options = SiteSync.Options()) throws -> SiteSync.Outcome {
-        let observer = try observer()
-        return try #require(try SiteSync(observer, options: options).run(observer.inventory.syncedSites()).first)
+        let machine = try machine()
+        let sync = SiteSync(machine, options: options)
+        if checksSchedule { sync.observer.timers = Timers() }
+        return try #require(try sync.run(machine.syncedSites()).first)
     }
 
     func status(_ depth: Observer.Depth = .full) throws -> SiteStatus {
         let observer = try observer()
-        let observed = observer.status(of: try #require(observer.inventory.sites.first), depth)
+        let observed = observer.status(of: try #require(observer.machine.installations.first), depth)
         var observation = observed.observation
         amend(&observation)
         return SiteStatus(observed.site, observation)
@@ -117,20 +128,21 @@ final class FaultyServer: ServerControl {
 
     // MARK: NGINX
 
-    func isRunning(_ nginx: NginxConfiguration) -> Bool { !isStopped }
+    var isRunning: Bool { !isStopped }
 
     func test() throws(Subprocess.Failure) -> Int {
         guard !failsTest else { throw Subprocess.Failure(reason: "exited with status 1") }
         return try web.test()
     }
 
-    func reload(_ nginx: NginxConfiguration?, seconds: Int) throws(Subprocess.Failure) -> Reload {
-        try web.reload(nginx, seconds: seconds)
+    func reload(watchingWorkers: Bool, seconds: Int) throws(Subprocess.Failure) -> Reload {
+        try web.reload(watchingWorkers: watchingWorkers, seconds: seconds)
     }
 
     func response(to probe: HTTPProbe) -> HTTPProbe.Response { web.response(to: probe) }
 
     func certificates(at probe: TLSProbe, like expected: Certificate) throws(TLSProbe.Failure) -> [Certificate] {
+        if let failure = intercept(probe) { throw failure }
         guard !isStopped else { throw TLSProbe.Failure(reason: "Connection refused", isConnected: false) }
         guard web.loaded?.der != unusable?.der else { throw TLSProbe.Failure(reason: "internal error") }
         return try web.certificates(at: probe, like: expected)

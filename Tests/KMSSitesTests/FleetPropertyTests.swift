@@ -3,7 +3,6 @@ import CommandSupport
 import KMSAdmin
 import KMSChains
 import KMSModel
-import KMSSites
 import KMSSupport
 import OpenSSLCrypto
 import TestSupport

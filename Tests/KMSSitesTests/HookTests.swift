@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-import KMSSites
+import KMSNginx
 import Testing
 
 @Suite struct HookTests {

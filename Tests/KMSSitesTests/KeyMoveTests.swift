@@ -1,18 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-import KMSSites
+import KMSServing
 import TestSupport
 import Testing
 
 /// `kmsctl nginx sync --key` moves a site only to a key that can serve it.
 struct KeyMoveTests {
     private func move(_ web: SimulatedServer, to key: String) throws {
-        var host = try web.host()
-        host.session = { _ in web.session() }
+
         var options = SiteSync.Options()
         options.renewal.newKey = key
         options.checksAll = true
-        let observer = try Observer(host)
-        let outcomes = try SiteSync(observer, options: options).run(observer.inventory.syncedSites())
+        let machine = try web.machine()
+        let outcomes = try SiteSync(machine, options: options).run(machine.syncedSites())
         if let failure = outcomes.first?.failure { throw failure }
     }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import Foundation
-import KMSSites
+import KMSRenewal
 import TestSupport
 import Testing
 

@@ -4,7 +4,8 @@ import Foundation
 import KMSAdmin
 import KMSChains
 import KMSModel
-import KMSSites
+import KMSRenewal
+import KMSServing
 import KMSSupport
 import OpenSSLCrypto
 import TestSupport
@@ -145,15 +146,15 @@ struct LegoTests {
         try folder.write("E=other\n", to: "nginx-sync.d/shop.example.com.conf")
         try folder.write("B=own\nC_FILE=own\n", to: "nginx-sync.d/WWW.example.com.conf")
         var variables: [String: String] = [:]
-        var host = try web.host()
+        var host = try web.settings()
         host.session = { _ in web.session() }
         host.acmeClient = { settings in
             variables = Mirror(reflecting: settings.options).descendant("variables") as? [String: String] ?? [:]
             return web
         }
         web.clock.advance(days: 70)
-        let observer = try Observer(host)
-        _ = try SiteSync(observer, options: SiteSync.Options()).run(observer.inventory.syncedSites())
+        let machine = try Machine(web.nginx(), host)
+        _ = try SiteSync(machine, options: SiteSync.Options()).run(machine.syncedSites())
         #expect(["A", "B", "C", "C_FILE", "D", "E"].map { variables[$0] } == ["shared", "own", nil, "own", nil, nil])
         try folder.write("LEGO_OPTIONS=--http\n", to: "nginx-sync.d/WWW.example.com.conf")
         web.clock.advance(days: 70)

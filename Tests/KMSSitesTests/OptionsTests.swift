@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
-import KMSSites
+import KMSRenewal
 import KMSSupport
 import TestSupport
 import Testing

@@ -2,7 +2,7 @@
 import CommandSupport
 import KMSChains
 import KMSFleet
-import KMSSites
+import KMSRenewal
 import Testing
 
 struct RenewalNeedTests {

@@ -4,7 +4,7 @@ import Foundation
 import KMSAdmin
 import KMSChains
 import KMSModel
-import KMSSites
+import KMSRenewal
 import KMSSupport
 import OpenSSLCrypto
 import TestSupport

@@ -3,7 +3,7 @@ import CommandSupport
 import Foundation
 import KMSAdmin
 import KMSFleet
-import KMSSites
+import KMSRenewal
 import KMSSupport
 import TestSupport
 import Testing

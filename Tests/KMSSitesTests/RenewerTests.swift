@@ -3,7 +3,6 @@ import CommandSupport
 import KMSAdmin
 import KMSChains
 import KMSFleet
-import KMSSites
 import OpenSSLCrypto
 import TestSupport
 import Testing

@@ -1,10 +1,9 @@
-import CommandSupport
 // SPDX-License-Identifier: Apache-2.0
+import CommandSupport
 import KMSAdmin
 import KMSChains
 import KMSFleet
 import KMSModel
-import KMSSites
 import KMSSupport
 import TestSupport
 import TestTiers

@@ -4,7 +4,6 @@ import KMSAdmin
 import KMSChains
 import KMSFleet
 import KMSModel
-import KMSSites
 import KMSSupport
 import TestSupport
 import Testing

@@ -4,7 +4,9 @@ import FortanixAPI
 import KMSAdmin
 import KMSChains
 import KMSFleet
+import KMSHealth
 import KMSModel
+import KMSRenewal
 import KMSSites
 import KMSSupport
 import TestSupport
@@ -119,9 +121,7 @@ final class RotationWorld {
         let site = try #require(try GroupContents(renewer.kms).sites.first)
         var facts = try RotationFacts(site, kms.history(ofKey: "www"), state: renewer.revocations, now: now)
         try facts.readReports(from: renewer.kms)
-        var machine = MachineFacts()
-        machine.rotations = [facts]
-        return MachineRules.findings(machine, at: now)
+        return RotationRules.findings(facts)
     }
 
     /// For each version, whether it signs.

@@ -22,7 +22,7 @@ struct ServerReportTests {
 
     @Test func eachTextIsBoundedAndCleaned() throws {
         let fields: [(inout ServerReport, String) -> Void] = [
-            { $0.host = $1 }, { $0.version = $1 }, { $0.problem = $1 }, { $0.unmanaged_keys = [$1] },
+            { $0.host = $1 }, { $0.version = $1 }, { $0.unmanaged_keys = [$1] },
             { $0.sites[0].key = $1 }, { $0.sites[0].name = $1 }, { $0.sites[0].state = $1 },
             { $0.sites[0].serial = $1 }, { $0.sites[0].publicKey = $1 }, { $0.sites[0].cause = $1 },
             { $0.second_kms = [.init(endpoint: $1, problem: nil)] },

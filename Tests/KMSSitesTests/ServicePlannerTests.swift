@@ -3,7 +3,8 @@ import CommandSupport
 import Foundation
 import KMSChains
 import KMSNginx
-import KMSSites
+import KMSServices
+import KMSServing
 import OpenSSLCrypto
 import TestSupport
 import Testing
@@ -17,7 +18,7 @@ struct ServicePlannerTests {
     init() throws {
         web = try SimulatedServer(.joined, isListed: true)
         chain = try #require(web.loaded)
-        planner = try ServicePlanner(web.host().nginx)
+        planner = ServicePlanner(instance: web.path("nginx.conf"), searchRoot: web.system.path)
         let owners: [(UInt16, String, uid_t)] = [
             (8_883, "broker", 65_534), (2_465, "master", 0), (25, "master", 0), (443, "nginx", 0),
         ]

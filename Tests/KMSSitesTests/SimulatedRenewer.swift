@@ -6,6 +6,7 @@ import KMSAdmin
 import KMSChains
 import KMSFleet
 import KMSModel
+import KMSRenewal
 import KMSSites
 import KMSSupport
 import OpenSSLCrypto

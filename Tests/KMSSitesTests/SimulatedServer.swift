@@ -5,7 +5,9 @@ import KMSAdmin
 import KMSChains
 import KMSModel
 import KMSNginx
-import KMSSites
+import KMSRenewal
+import KMSServices
+import KMSServing
 import KMSSupport
 import OpenSSLCrypto
 import TestSupport
@@ -51,7 +53,10 @@ final class SimulatedServer {
     let system: ConfigurationFolder
     let ca: TestCA
     /// Called before and after each request to NGINX or the CA.
-    private var onCall: () -> Void = {}
+    private(set) var onCall: () -> Void = {}
+    /// Another program that serves the site, and whether kmsctl finds NGINX beside it.
+    var program: SimulatedProgram?
+    var hasNginx = true
 
     /// - Parameter other: a server whose KMS, CA, clock and stored chain it shares.
     /// - Parameter hasOwnKeyFile: as release 0.2.0 has adopted, with only the key's line.
@@ -161,16 +166,39 @@ final class SimulatedServer {
 
     // MARK: Commands
 
-    /// The machine without a connection to the KMS.
-    func host(configuration: String = "nginx.conf") throws -> SiteHost {
-        let context = try TestContext.get()
+    func nginx(configuration: String = "nginx.conf") throws -> LocalNginx {
         var nginx = LocalNginx(try NginxConfiguration(path: path(configuration)), program: nil)
         nginx.control = self
         nginx.searchRoot = system.path
-        var host = SiteHost(
-            nginx, rules: CertificateRules(in: context, anchors: TrustAnchors([], in: context)) { self.clock.time })
-        host.acmeClient = { _ in self }
-        return host
+        return nginx
+    }
+
+    /// The settings without a connection to the KMS.
+    func settings() throws -> MachineSettings {
+        let context = try TestContext.get()
+        var settings = MachineSettings(
+            rules: CertificateRules(in: context, anchors: TrustAnchors([], in: context)) { self.clock.time })
+        settings.acmeClient = { _ in self }
+        return settings
+    }
+
+    /// - Parameter reporting: takes the place of the KMS.
+    func machine(_ reporting: ReportingKMS? = nil) throws -> Machine {
+        var settings = try settings()
+        settings.session = { _ in reporting.map { kms in SharedSession { kms } } ?? self.session() }
+        let access = program?.access ?? ProgramAccess()
+        var machine = Machine(settings, instance: path("nginx.conf"), option: "", statePrefix: path("pid")) { machine in
+            Programs(of: machine, access) { _ in nil }.entries()
+        }
+        if hasNginx {
+            let cause = CommandFailure(.input, "a syntax error")
+            let found =
+                (try? nginx()).map(FoundNginx.readable)
+                ?? .unreadable(path: path("nginx.conf"), pidFile: path("pid"), cause: cause)
+            machine = Machine(with: found, settings, programs: access)
+        }
+        machine.searchRoot = system.path
+        return machine
     }
 
     func session() -> SharedSession {
@@ -180,23 +208,23 @@ final class SimulatedServer {
         }
     }
 
-    private func observer() throws -> Observer {
-        var host = try host()
-        host.session = { _ in self.session() }
-        return try Observer(host)
+    func syncAll(_ reporting: ReportingKMS? = nil) throws -> SiteSync {
+        let machine = try machine(reporting)
+        let sync = SiteSync(machine, options: SiteSync.Options())
+        _ = try sync.run(machine.syncedSites())
+        return sync
     }
 
-    /// Returns nil if the inventory lacks the site.
-    func sync() throws -> SiteSync.Outcome? {
-        let observer = try observer()
-        return try SiteSync(observer, options: SiteSync.Options()).run(observer.inventory.syncedSites()).first
-    }
+    /// Returns nil if no server has the site.
+    func sync() throws -> SiteSync.Outcome? { try syncAll().outcomes.first }
 
     /// What status and doctor report.
-    func status() throws -> SiteStatus? {
-        let observer = try observer()
-        return observer.survey(try observer.inventory.syncedSites(), milliseconds: nil).statuses.first
+    func statuses() throws -> [SiteStatus] {
+        let machine = try machine()
+        return try Observer(machine).check(machine.syncedSites(), milliseconds: nil).statuses
     }
+
+    func status() throws -> SiteStatus? { try statuses().first }
 
     /// Runs a sync, and keeps only what it had done at one of its calls.
     func sync(killedAtCall number: Int) throws { try run(killedAtCall: number) { _ = try sync() } }
@@ -207,14 +235,18 @@ final class SimulatedServer {
     @discardableResult
     func run(killedAtCall number: Int, _ command: () throws -> Void) throws -> Bool {
         var calls = 0
+        var restoreProgram: (() throws -> Void)?
         var remains: (files: [String: Data], blocks: [Block])?
         onCall = {
             calls += 1
-            if calls == number { remains = (self.files, self.blocks) }
+            guard calls == number else { return }
+            remains = (self.files, self.blocks)
+            restoreProgram = self.program?.snapshot()
         }
         try command()
         onCall = {}
         guard let remains else { return false }
+        try restoreProgram?()
         blocks = remains.blocks
         for name in files.keys { try FileManager.default.removeItem(atPath: path(name)) }
         for (name, content) in remains.files {
@@ -259,7 +291,7 @@ extension SimulatedServer: ServerControl {
 
     private func block(for name: String?) -> Block? { blocks.first { $0.names.contains(.dns(name ?? "")) } }
 
-    func isRunning(_ nginx: NginxConfiguration) -> Bool { !isStopped }
+    var isRunning: Bool { !isStopped }
 
     func test() throws(Subprocess.Failure) -> Int {
         onCall()
@@ -267,7 +299,7 @@ extension SimulatedServer: ServerControl {
         return 0
     }
 
-    func reload(_ nginx: NginxConfiguration?, seconds: Int) throws(Subprocess.Failure) -> Reload {
+    func reload(watchingWorkers: Bool, seconds: Int) throws(Subprocess.Failure) -> Reload {
         defer { onCall() }
         if !rejectsReloads {
             blocks = try load()

@@ -5,7 +5,6 @@ import KMSAdmin
 import KMSChains
 import KMSFleet
 import KMSModel
-import KMSSites
 import KMSSupport
 import OpenSSLCrypto
 import TestSupport
@@ -15,6 +14,7 @@ import Testing
 final class SyncPropertyTests {
     private enum Event: CaseIterable {
         case rotate, revokeKey, revokeCertificate, storeChain, backUp, restoreBackup, loseFile, oldTemplate, newTemplate
+        case loseServiceFile, newCredential
         case rejectReloads, kmsOutage, caOutage, endOutages, kill, passTime
     }
 
@@ -38,8 +38,20 @@ final class SyncPropertyTests {
 
     @Test(arguments: SimulatedServer.Kind.allCases, seeds)
     func randomEvents(kind: SimulatedServer.Kind, seed: UInt64) throws {
+        try run(on: SimulatedServer(kind, isListed: seed.isMultiple(of: 2)), seed: seed)
+    }
+
+    /// - Parameter kind: that of NGINX's site; nil for a machine without NGINX.
+    @Test(arguments: [nil] + SimulatedServer.Kind.allCases, seeds)
+    func randomEventsWithAProgram(kind: SimulatedServer.Kind?, seed: UInt64) throws {
+        let server = try SimulatedServer(kind ?? .joined, isListed: seed.isMultiple(of: 2))
+        server.hasNginx = kind != nil
+        _ = try SimulatedProgram(on: server)
+        try run(on: server, seed: seed)
+    }
+
+    private func run(on server: SimulatedServer, seed: UInt64) throws {
         chance.state = seed
-        let server = try SimulatedServer(kind, isListed: seed.isMultiple(of: 2))
         try apply(.backUp, to: server)
         for _ in 0..<10 {
             for _ in 0..<Int.random(in: 1...3, using: &chance) {
@@ -107,30 +119,34 @@ final class SyncPropertyTests {
 
     /// Checks the property, and returns the cause of a failure.
     private func syncTwice(_ server: SimulatedServer) throws -> String? {
-        guard let outcome = try server.sync() else {
-            try #require(server.kind == .joined && !server.usesKMS, comment)
-            return "the site is gone"
-        }
-        story.append("SYNC: \(outcome.status.state)")
-        let status = try #require(try server.status())
-        try #require(status.state == outcome.status.state, comment)
-        if let failure = outcome.failure {
-            try #require(status.severity == .failure && status.problem?.message == failure.message, comment)
-        } else {
-            let chain = try #require(server.loaded)
+        let outcomes = try server.syncAll().outcomes
+        let hasSite = server.hasNginx && (server.kind != .joined || server.usesKMS)
+        try #require(outcomes.count >= (hasSite ? 1 : 0) + (server.program == nil ? 0 : 1), comment)
+        story.append("SYNC: \(outcomes.map(\.status.state))")
+        let statuses = try server.statuses()
+        try #require(statuses.map(\.state) == outcomes.map(\.status.state), comment)
+        for (outcome, status) in zip(outcomes, statuses) {
+            if let failure = outcome.failure {
+                try #require(status.severity == .failure && status.problem?.message == failure.message, comment)
+                continue
+            }
+            let program = status.site.service == nil ? nil : server.program
+            let chain = try #require(program?.loaded ?? server.loaded)
             try #require(chain.validity.contains(server.clock.time.seconds) && server.canSign(chain), comment)
+            try #require(program?.loadedCredential == program?.credential, comment)
+            guard program == nil else { continue }
             try #require(try !server.revocations.isRevoked(chain), comment)
             _ = try server.test()
         }
-        func lastingFiles() -> [String: Data] {
-            server.files.filter { !$0.key.hasPrefix("pid") && !$0.key.hasPrefix("acme") }
+        func lastingFiles() -> [[String: Data]?] {
+            [server.files.filter { !$0.key.hasPrefix("pid") && !$0.key.hasPrefix("acme") }, server.program?.files]
         }
         let files = lastingFiles()
-        let counts = [server.orders, server.reloads]
-        let state = try server.sync()?.status.state
-        try #require(state == status.state, comment)
-        try #require(files == lastingFiles() && counts == [server.orders, server.reloads], comment)
-        return outcome.failure?.message
+        let counts = [server.orders, server.reloads, server.program?.reloads]
+        try #require(try server.syncAll().outcomes.map(\.status.state) == statuses.map(\.state), comment)
+        try #require(
+            files == lastingFiles() && counts == [server.orders, server.reloads, server.program?.reloads], comment)
+        return outcomes.isEmpty ? "the site is gone" : outcomes.compactMap(\.failure).first?.message
     }
 
     private func apply(_ event: Event, to server: SimulatedServer) throws {
@@ -156,6 +172,14 @@ final class SyncPropertyTests {
             guard let name = own.sorted().randomElement(using: &chance) else { return }
             story.append(name)
             try FileManager.default.removeItem(atPath: server.path(name))
+        case .loseServiceFile:
+            guard let program = server.program,
+                let name = program.files.keys.filter({ !$0.hasSuffix(".json") && !$0.hasSuffix("-owed") }).sorted()
+                    .randomElement(using: &chance)
+            else { return }
+            story.append(name)
+            try FileManager.default.removeItem(atPath: "\(program.folder)/\(name)")
+        case .newCredential: server.program?.credential += "+"
         case .oldTemplate, .newTemplate: try server.configure(usesKMS: event == .newTemplate)
         case .rejectReloads: server.rejectsReloads = true
         case .kmsOutage: server.isKMSUp = false

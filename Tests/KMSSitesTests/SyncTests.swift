@@ -6,7 +6,7 @@ import KMSChains
 import KMSFleet
 import KMSModel
 import KMSNginx
-import KMSSites
+import KMSServing
 import KMSSupport
 import OpenSSLCrypto
 import TestSupport
@@ -146,9 +146,9 @@ struct SyncTests {
         let server = try FaultyServer(.adoptedWithRenewal)
         server.web.clock.advance(days: 61)
         let files = server.web.files
-        let observer = try server.observer()
+        let machine = try server.machine()
         #expect(
-            try SiteSync(observer, options: .init()).plan(observer.inventory.sites).map(\.steps) == [[.renew, .deploy]])
+            try SiteSync(machine, options: .init()).plan(machine.installations).map(\.steps) == [[.renew, .deploy]])
         #expect(server.web.files == files)
         try server.sync(.deployment)
         #expect(server.web.orders == 0)
@@ -180,14 +180,13 @@ struct SyncTests {
         let server = try FaultyServer(.joined)
         server.program = try #require(NginxProgram() as NginxProgram?)
         try server.replace("events", with: "mistyped on; events")
-        let observer = try server.observer()
-        let sync = SiteSync(observer, options: SiteSync.Options())
-        _ = try sync.run(observer.inventory.sites)
+        let machine = try server.machine()
+        let sync = SiteSync(machine, options: SiteSync.Options())
+        _ = try sync.run(machine.installations)
         #expect(sync.failure?.message.hasPrefix("NGINX would not start again: unknown directive") == true)
         let report = try #require(server.kms.reports.last)
         #expect(report.starts == false && report.findings?.first?.kind == .startFails)
-        let start = WebServerHealth(observer, statuses: []).testStart()
-        #expect(failureMessage { try start?.get() } == sync.failure?.message)
+        #expect(Survey(sync.observer, statuses: []).testStarts().map(\.detail) == [sync.failure?.message])
     }
 
     /// A report without them would let the administrator delete a key in use.

@@ -3,6 +3,7 @@ import CProcess
 import CommandSupport
 import Foundation
 import KMSNginx
+import KMSServing
 import TestSupport
 import Testing
 
@@ -118,7 +119,7 @@ struct TransactionTests {
 
     @Test func aLinkStaysALink() throws {
         symlink("a", web.path("link"))
-        try Transaction(nginx.server).write(Array("new".utf8), to: web.path("link"))
+        try FileTransaction().write(Array("new".utf8), to: web.path("link"))
         #expect(server.text(of: "a") == "new")
     }
 

@@ -16,3 +16,10 @@ extension String {
     /// The last component of this path.
     package var fileName: String { String(split(separator: "/").last ?? "") }
 }
+
+extension String {
+    /// This absolute path, and the directories above it.
+    package var ancestry: [String] {
+        Array(sequence(first: self) { $0 == "/" || $0 == "." ? nil : Path.parent(of: $0) })
+    }
+}

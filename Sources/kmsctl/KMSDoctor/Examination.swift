@@ -4,7 +4,6 @@ import KMSAdmin
 import KMSClient
 import KMSFleet
 import KMSNginx
-import KMSSites
 
 extension Diagnosis {
     /// Runs all steps, in order. Without `keys`, it tests every signing key.
@@ -68,7 +67,7 @@ extension Diagnosis {
             fallback(of: target.slot, isFallback: isFallback, keys: keys, options)
         }
         if let folder = plan.countersDirectory { counters(folder) }
-        if let nginx { nginxRestart(nginx, settingsFile: plan.source, digest: plan.digest) }
+        if let nginx { nginxRestart(nginx, settings: plan.configuration) }
     }
 }
 

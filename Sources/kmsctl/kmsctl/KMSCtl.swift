@@ -3,7 +3,6 @@ import CProcess
 import CVersion
 import CommandSupport
 import Glibc
-import KMSSites
 import KMSSupport
 
 /// The command line tool of the KMS. Commands parse, call `AdminClient` and print; one file per group of commands.

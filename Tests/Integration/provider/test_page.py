@@ -82,10 +82,14 @@ def test_published_configuration_word_for_word(reader):
     reader.machine.write(
         "/etc/sysconfig/nginx", "CLOUDHSM_PIN=" + reader.machine.read("/etc/kms-pkcs11/api-key"), "600"
     )
-    unit = "[Service]\nEnvironmentFile=/etc/sysconfig/nginx\n"
-    reader.machine.write("/etc/systemd/system/nginx.service.d/cloudhsm.conf", unit)
+    unit = "[Service]\nEnvironmentFile=/etc/sysconfig/ngin*\n"
+    drop_ins = "/etc/systemd/system/nginx.service.d"
+    reader.machine.write(f"{drop_ins}/cloudhsm.conf", unit)
     reader.shell("rm -r /etc/nginx/kms; useradd --system nginx; systemctl daemon-reload; systemctl restart nginx")
     assert "CLOUDHSM_PIN from nginx.service" in reader.shell("kmsctl doctor")
+    reader.machine.write(f"{drop_ins}/unset.conf", "[Service]\nUnsetEnvironment=CLOUDHSM_PIN\n")
+    assert "CLOUDHSM_PIN from nginx.service" not in reader.shell("systemctl daemon-reload; ! kmsctl doctor")
+    reader.shell(f"rm {drop_ins}/unset.conf; systemctl daemon-reload")
     # The unit's credential is not for the KMS that a shell names.
     text = reader.shell("! kmsctl doctor", FORTANIX_API_ENDPOINT="https://kms.example.com:8443")
     assert "no API key is configured" in text and "CLOUDHSM_PIN" in text

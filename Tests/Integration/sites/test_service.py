@@ -2,7 +2,10 @@
 """HAProxy as a service beside an adopted NGINX. delivery/packages/test_services.py has the other programs."""
 
 import json
+import re
+import shutil
 import signal
+import threading
 import tomllib
 from pathlib import Path
 
@@ -19,7 +22,7 @@ defaults
     mode http
     timeout client 30s
 frontend www
-    bind 127.0.0.1:{port} ssl crt {file}
+    bind 127.0.0.1:{port} ssl crt {file}{more}
     http-request return status 204
 """
 
@@ -29,8 +32,9 @@ class HAProxy:
         self.web, self.port, self.pid = web, free_port(), web.folder / "haproxy.pid"
         self.configuration, self.process = web.folder / "haproxy.cfg", None
 
-    def start(self, file, variables=()):
-        self.configuration.write_text(CONFIGURATION.format(port=self.port, file=file))
+    def start(self, file, variables=(), more=""):
+        """`more` continues the bind line."""
+        self.configuration.write_text(CONFIGURATION.format(port=self.port, file=file, more=more))
         environment = self.web.env | dict(variable.split("=", 1) for variable in variables)
         command = ["haproxy", "-W", "-db", "-p", self.pid, "-f", self.configuration]
         self.process = Service(command, environment, self.web.folder / "haproxy.log")
@@ -111,6 +115,110 @@ def test_a_service_follows_its_site(web, request):
     assert "haproxy follows" in web.adopt("--undo", code=1)
     kmsctl(web, "service", "remove", "haproxy")
     assert not (web.settings.parent / "services").exists() and web("sync") == ""
+
+
+SECOND_NAME = "shop.example.com"
+
+
+@pytest.fixture
+def moved(web, request):
+    """HAProxy serves a site with two names on two ports, with the key in the KMS."""
+    key_file, certificate = web.pair(HOST, f"{HOST} {SECOND_NAME}")
+    web.add_site(HOST, (key_file, certificate))
+    web.start()
+    web.adopt(web.enroll())
+    haproxy = HAProxy(web)
+    request.addfinalizer(haproxy.stop)
+    reload = f"kill -USR2 $(cat {haproxy.pid})"
+    options = ("--no-timer", "--new-listener", f"--address={haproxy.port}", "--reload-command", reload)
+    steps = json.loads(kmsctl(web, "service", "add", "haproxy", *options, "--site", HOST, "--json"))
+    haproxy.file, haproxy.second_port = steps["certificate_file"], free_port()
+
+    def restart(first="", second=haproxy.file):
+        haproxy.stop()
+        haproxy.start(
+            haproxy.file, steps["variables"], f"{first}\n    bind 127.0.0.1:{haproxy.second_port} ssl crt {second}"
+        )
+
+    haproxy.restart = restart
+    restart()
+    assert "haproxy now serves" in web("sync") and web("sync") == ""
+    return haproxy
+
+
+def kms_status(web) -> str:
+    return output_of(web.kms.run_kmsctl("status", check=False))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("backend", ["fortanix"], indirect=True)
+def test_each_name_port_and_version_of_a_service(web, moved):
+    other = written(web.folder / "other.pem", b"".join(file.read_bytes() for file in web.pair("other.test")))
+    names = written(web.folder / "crt-list", f"{other} {SECOND_NAME}\n".encode())
+    listed = written(web.folder / "own-list", f"{moved.file} {HOST}\n{names.read_text()}".encode())
+    outages = {
+        f"{moved.port} for {HOST} with TLS 1.2": {"first": " ciphers ECDHE-RSA-AES128-GCM-SHA256"},
+        f"{moved.second_port} for {SECOND_NAME}": {"second": f"{other} crt-list {listed}"},
+        f"{moved.second_port} for {HOST}": {"second": other},
+    }
+    for place, change in outages.items():
+        moved.restart(**change)
+        assert place in web("sync", code=3) and place in kms_status(web) and state(web, code=3) == "not-served"
+    advice = re.search(r"run `kmsctl (service add .*?) --nginx-conf \S+ (.*?)`", web("sync", code=3))
+    kmsctl(web, *advice[1].split(), *advice[2].split(), "--no-timer")
+    assert web("sync") == ""
+    for harmless in (" ssl-min-ver TLSv1.3", f" ca-file {web.folder / 'ca.pem'} verify required"):
+        moved.restart(harmless, other)
+        assert web("sync") == "" and state(web) == "ok"
+    moved.stop()
+    starter = threading.Timer(2, moved.restart)
+    starter.start()
+    assert web("sync") == "" and "accepts no connection" not in kms_status(web)
+    starter.join()
+
+
+@pytest.mark.parametrize("backend", ["fortanix"], indirect=True)
+def test_a_broken_nginx_hides_no_service_and_a_lost_service_is_named(web, moved):
+    broken = written(web.root / "sites/broken", b"server {")
+    assert state(web) == "ok" and "sites/broken" in web("sync", code=2)
+    moved.stop()
+    for text in (web("sync", code=3), kmsctl(web, "status", code=2), kms_status(web)):
+        assert "sites/broken" in text and "haproxy accepts no connection" in text
+    shutil.rmtree(Path(moved.file).parent)
+    assert "is not kept current" in kmsctl(web, "service", "list", code=2)
+    kmsctl(web, "service", "remove", "haproxy")
+    broken.unlink()
+    assert web("sync") == "" and "haproxy" not in kms_status(web)
+
+
+@pytest.mark.parametrize("backend", ["fortanix"], indirect=True)
+def test_a_new_key_in_the_settings_needs_a_restart(web):
+    """The site is set up by hand, as in pkcs11.md."""
+    key_file, certificate = web.pair(HOST)
+    web.kms.run_kmsctl("group", "create", web.name)
+    web.kms.run_kmsctl("key", "import", web.name, "--file", key_file, "--group", web.name)
+    web.kms.run_kmsctl("key", "reference", web.name, "--output", web.root / "reference.pem")
+    web.kms.run_kmsctl("app", "create", web.name, "--group", f"{web.name}=SIGN", "--settings", web.settings)
+    web.add_site(HOST, (web.root / "reference.pem", certificate))
+    web.start()
+
+    def failures() -> dict[str, str]:
+        command = (web.binaries.kmsctl, "status", "--json", "--nginx-conf", web.nginx.configuration)
+        answers = json.loads(run(*command, env=web.env, check=False).stdout)["answers"]
+        found = [one for answer in answers if answer["question"] != "backup" for one in answer["findings"]]
+        return {one["kind"]: one.get("remedy", "") for one in found if one["level"] == "failure"}
+
+    assert failures() == {}
+    old = web.settings.read_text()
+    web.kms.run_kmsctl("app", "reset-key", web.name, "--keep-old", "1h", "--settings", web.settings)
+    assert "Restart NGINX" in failures()["credential-not-loaded"]
+    new = web.settings.read_text()
+    web.settings.write_text(old)
+    assert "restart NGINX" in failures()["credential-expiring"]
+    web.settings.write_text(new)
+    web.nginx.stop()
+    web.nginx.start()
+    assert failures() == {} and web.uses_kms()
 
 
 def test_one_file_connects_a_program(kms, binaries, tmp_path):

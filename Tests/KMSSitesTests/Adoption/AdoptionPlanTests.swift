@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Foundation
 import KMSChains
+import KMSServing
 import KMSSites
 import OpenSSLCrypto
 import TestSupport
@@ -163,12 +164,23 @@ struct AdoptionPlanTests {
         #expect(admin.files["sites/a"] == before["sites/a"])
     }
 
+    @Test func theUpgradeLeavesALaterAgentsFile() throws {
+        let server = try FaultyServer(.adopted)
+        try server.write(server.text(of: "kms/www.pem"), to: "kms-other.pem")
+        try server.replace(
+            "} }",
+            with: "} server { listen 2 ssl; ssl_certificate kms-other.pem; ssl_certificate_key kms-other.pem; } }")
+        let files = server.web.files
+        SiteUpgrade.run(on: try Machine(server.web.nginx(), server.web.settings()))
+        #expect(server.web.files == files)
+    }
+
     @Test func theUpgradeTakesAnAgentsFileThatSyncKeptCurrent() throws {
         let server = try FaultyServer(.joined)
         try FileManager.default.moveItem(atPath: server.web.path("kms/www.pem"), toPath: server.web.path("kms-www.pem"))
         try server.replace("kms/www.pem", with: "kms-www.pem")
         #expect(try server.web.sync() == nil)
-        SiteUpgrade.run(try Observer(server.web.host()))
+        SiteUpgrade.run(on: try Machine(server.web.nginx(), server.web.settings()))
         server.web.kms.stored = try server.web.issue()
         #expect(try server.web.sync()?.completed == .deploy && server.web.loaded?.der == server.web.kms.stored?.der)
     }
@@ -176,7 +188,7 @@ struct AdoptionPlanTests {
     /// An earlier release left `ssl_certificate` at the original file.
     @Test func theUpgradeCompletesAPartialAdoptionOnce() throws {
         let web = try SimulatedServer(.adopted, isListed: true, hasOwnKeyFile: true)
-        func upgrade() throws { SiteUpgrade.run(try Observer(web.host())) }
+        func upgrade() throws { SiteUpgrade.run(on: try Machine(web.nginx(), web.settings())) }
         let key = try Data(contentsOf: URL(filePath: web.path("www.key")))
         try key.write(to: URL(filePath: web.path("kms/www.pem")))
         let before = web.files
@@ -193,7 +205,7 @@ struct AdoptionPlanTests {
         #expect(try web.sync()?.status.state == .reverted)
         try upgraded.write(to: URL(filePath: web.path("nginx.conf")))
         try Data(#require(web.loaded).pem()).write(to: URL(filePath: web.path("www.crt")))
-        try SiteRelease(web.host().nginx, sites: [], for: .undo).apply()
-        #expect(try web.host().nginx.configuration.keys == ["www.key"])
+        try SiteRelease(web.nginx(), sites: [], for: .undo).apply()
+        #expect(try web.nginx().configuration.keys == ["www.key"])
     }
 }

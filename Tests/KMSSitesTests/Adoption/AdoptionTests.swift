@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import Foundation
 import KMSChains
-import KMSSites
 import TestSupport
 import Testing
 

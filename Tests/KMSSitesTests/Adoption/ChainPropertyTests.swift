@@ -3,7 +3,6 @@ import CommandSupport
 import KMSChains
 import KMSModel
 import KMSNginx
-import KMSSites
 import KMSSupport
 import OpenSSLCrypto
 import TestSupport

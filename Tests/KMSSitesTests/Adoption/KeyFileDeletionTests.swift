@@ -2,6 +2,7 @@
 import Glibc
 import KMSFleet
 import KMSModel
+import KMSServing
 import KMSSites
 import TestSupport
 import Testing
@@ -21,7 +22,7 @@ struct KeyFileDeletionTests {
         let overrides = KeyFileDeletion.Overrides(
             used: options.contains("--allow-used"), changed: options.contains("--allow-changed"),
             noBackup: options.contains("--allow-no-backup"))
-        return try KeyFileDeletion(admin.web.host().nginx, sites: sites, overrides) { _ in admin.web.session() }
+        return try KeyFileDeletion(admin.web.nginx(), sites: sites, overrides) { _ in admin.web.session() }
     }
 
     private static func backup(afterKeys seconds: Int64) -> LastBackup {
@@ -79,7 +80,7 @@ struct KeyFileDeletionTests {
         let report = try admin.run(deletion(allowing: ["--allow-used"]))
         admin.expect(report, has: "/etc/haproxy/www.pem has one of these private keys too")
         #expect(!report.contains("other.pem"))
-        let nginx = try admin.web.host().nginx
+        let nginx = try admin.web.nginx()
         #expect(try KeyCopies.ofServedKeys(nginx) == [admin.path("/etc/haproxy/www.pem")])
         #expect(try FileUsers.readersOfOutdatedFiles(nginx).isEmpty)
         try admin.rotate()

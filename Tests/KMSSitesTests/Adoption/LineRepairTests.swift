@@ -16,7 +16,7 @@ struct LineRepairTests {
         try admin.remove("a.key")
     }
 
-    private func repair() throws -> LineRepair { try LineRepair(admin.web.host().nginx, options: admin.options) }
+    private func repair() throws -> LineRepair { try LineRepair(admin.web.nginx(), options: admin.options) }
 
     @Test func bothLinesNameTheKeyReferenceAgain() throws {
         admin.web.rejectsReloads = true

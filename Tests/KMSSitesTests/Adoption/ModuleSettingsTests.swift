@@ -2,6 +2,7 @@
 import CommandSupport
 import Foundation
 import KMSAdmin
+import KMSServing
 import KMSSites
 import TestSupport
 import Testing
@@ -62,7 +63,7 @@ private struct ConfiguredServer {
     private var twoSlots: String { "[[slot]]\nlabel = 'a'\n[[slot]]\nlabel = 'b'\n" }
 
     private func adoptionFailure() -> String {
-        failureMessage { _ = try ServerAccess(file, for: web.host().nginx, options) }
+        failureMessage { _ = try ServerAccess(file, after: nil, options) }
     }
 
     func checkAdoptions() throws {
@@ -99,7 +100,7 @@ private struct ConfiguredServer {
         ]
         for (kind, configuration, cause) in cases {
             try folder.write(configuration)
-            let message = failureMessage { _ = try ConnectionChange(web.host().nginx, file, kind, options) }
+            let message = failureMessage { _ = try ConnectionChange(web.nginx(), file, kind, options) }
             #expect(message.contains(cause), "\(message)")
         }
     }

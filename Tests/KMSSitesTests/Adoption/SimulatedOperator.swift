@@ -6,6 +6,7 @@ import KMSChains
 import KMSClient
 import KMSFleet
 import KMSModel
+import KMSServing
 import KMSSites
 import KMSSupport
 import OpenSSLCrypto
@@ -125,7 +126,7 @@ final class SimulatedOperator {
         try replace(" }", by: " \(line) }", in: "sites/" + site)
     }
 
-    func reload() throws { _ = try web.reload(nil, seconds: 0) }
+    func reload() throws { _ = try web.reload(watchingWorkers: false, seconds: 0) }
 
     // MARK: The KMS
 
@@ -187,11 +188,11 @@ final class SimulatedOperator {
         let access = try ServerAccess(
             slot: slot, file: hasServerFile ? serverFile() : nil, signing: signing,
             importing: hasImportCredential ? importer : signing, Self.connection.get())
-        return try Adoption(web.host(configuration: configuration), access, options: options)
+        return try Adoption(web.nginx(configuration: configuration), web.settings(), access, options: options)
     }
 
     func release(_ purpose: SiteRelease.Purpose = .undo, sites: [String] = []) throws -> SiteRelease {
-        try SiteRelease(web.host().nginx, sites: sites, for: purpose)
+        try SiteRelease(web.nginx(), sites: sites, for: purpose)
     }
 
     /// The report, with paths that start at NGINX's directory or at the simulated root.

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 import KMSChains
-import KMSSites
 import TestSupport
 import Testing
 
@@ -33,6 +32,17 @@ struct TakeoverTests {
         #expect(!admin.exists(Self.renewalFile) && admin.exists(Self.renewalFile + ".kmsctl-disabled"))
         try admin.undo()
         #expect(admin.exists(Self.renewalFile))
+    }
+
+    @Test func anUndoSaysThatCertbotStaysDisabled() throws {
+        try admin.adopt()
+        let key = try admin.read("a.key")
+        try admin.remove("a.key")
+        try admin.write(key, to: "other.key")
+        try admin.writeBlock("a", certificate: "a.crt", key: "other.key")
+        admin.expect(try admin.text(of: admin.release()), has: "The former ACME client stays disabled")
+        try admin.undo()
+        #expect(!admin.exists(Self.renewalFile))
     }
 
     @Test func withoutRenewalCertbotMustKeepTheKey() throws {

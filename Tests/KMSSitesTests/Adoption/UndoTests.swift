@@ -2,7 +2,7 @@
 import CommandSupport
 import Foundation
 import KMSChains
-import KMSSites
+import KMSRenewal
 import TestSupport
 import Testing
 

@@ -2,6 +2,7 @@
 import CommandSupport
 import Foundation
 import KMSFleet
+import KMSHealth
 import KMSSites
 import Testing
 
@@ -10,8 +11,8 @@ struct AlarmPropertyTests {
     private typealias Chance = SyncPropertyTests.Chance
 
     private struct World {
-        var renewer = MachineFacts()
-        var servers = [MachineFacts(), MachineFacts()]
+        var renewer = AllFacts()
+        var servers = [AllFacts(), AllFacts()]
         var silentServers: Set<Int> = []
     }
 
@@ -49,14 +50,14 @@ struct AlarmPropertyTests {
             var world = World()
             for (fault, start) in faults { fault.apply(&world, start, now) }
             var views = MachineViews()
-            views.direct = MachineRules.findings(world.renewer, at: now)
+            views.direct = world.renewer.findings(at: now)
             guard world.renewer.failedRenewers.isEmpty else { return views.findings }
             var ledger = ReportLedger()
             var inventory = FleetInventory()
             for (number, facts) in world.servers.enumerated() {
                 let name = "web\(number)"
                 var report = ServerReport(.server, host: name, version: "1")
-                report.setFindings(MachineRules.findings(facts, at: now))
+                report.setFindings(facts.findings(at: now))
                 let age: Int64 = world.silentServers.contains(number) ? 3_600 : 0
                 try ledger.add(report.checked { _ in false }, of: name, at: FleetClock(now: now - age))
                 inventory.apps.append(
@@ -94,7 +95,8 @@ struct AlarmPropertyTests {
         }
         for server in 0..<2 {
             all += [
-                Fault(name: "typo on \(server)") { world, _, _ in world.servers[server].start = .failure(cause("typo"))
+                Fault(name: "typo on \(server)") { world, _, _ in
+                    world.servers[server].servers.append(Finding(.startFails, cause("typo")))
                 },
                 Fault(name: "port on \(server)") { world, _, _ in world.servers[server].takenAddresses = ["*:8080"] },
                 Fault(name: "disk on \(server)") { world, _, _ in world.servers[server].fullDirectories = ["/etc"] },
@@ -102,7 +104,7 @@ struct AlarmPropertyTests {
             for site in ["a.test", "b.test"] {
                 all += [
                     Fault(name: "handshake of \(site) on \(server)", hurtsClients: true) { world, _, now in
-                        world.servers[server].addressFaults.append((site, .ownListener("reset at \(now)")))
+                        world.servers[server].servers.append(Finding(.notServed, of: site, "reset at \(now)"))
                     },
                     Fault(name: "expiry of \(site) on \(server)", hurtsClients: true) { world, _, _ in
                         world.servers[server].unloadedCertificates.append((site, 0...1))
@@ -117,7 +119,7 @@ struct AlarmPropertyTests {
         [
             Fault(name: "firewall", hurtsClients: true) { world, _, _ in world.silentServers.insert(0) },
             Fault(name: "KMS", hurtsClients: true) { world, _, _ in
-                world.renewer = MachineFacts()
+                world.renewer = AllFacts()
                 world.renewer.failedRenewers = [("kms", cause("no connection", .unreachable))]
             },
         ]

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import KMSFleet
-import KMSSites
+import KMSHealth
 import Testing
 
 struct AlarmRuleTests {

@@ -3,13 +3,14 @@ import CommandSupport
 import Foundation
 import KMSChains
 import KMSFleet
-import KMSSites
+import KMSHealth
+import KMSServing
 import Testing
 
 /// Properties of the pure rules, with seeded facts.
 struct HealthPropertyTests {
     private typealias Chance = SyncPropertyTests.Chance
-    private typealias Problem = (inout MachineFacts) -> Void
+    private typealias Problem = (inout AllFacts) -> Void
 
     private let now: Int64 = 1_800_000_000
     private let day: Int64 = 86_400
@@ -23,7 +24,7 @@ struct HealthPropertyTests {
         ]
     }
 
-    private var healthy: MachineFacts { MachineRulesTests.healthy }
+    private var healthy: AllFacts { MachineRulesTests.healthy }
 
     private func problem(_ chance: inout Chance) -> Problem {
         let flag = Bool.random(using: &chance)
@@ -32,9 +33,9 @@ struct HealthPropertyTests {
         let end = now + Int64.random(in: -day...60 * day, using: &chance)
         let owner = owners[Int.random(in: owners.indices, using: &chance)]
         let all: [Problem] = [
-            { $0.start = .failure(cause) },
+            { $0.servers.append(Finding(.startFails, cause)) },
             { $0.missingModule = ("nginx.conf", "") },
-            { $0.changedSettingsFile = "settings" },
+            { $0.changedSettings = ChangedSettings(file: "settings", mayHaveNewCredential: false) },
             { $0.unreadableTokenFiles.append(("token", "nobody")) },
             { $0.staplingFiles.append(("response", "www.pem", flag, true)) },
             { $0.endDates.append(EndDate(of: owner, end: end, neededUntil: flag ? end + day : nil)) },
@@ -63,10 +64,10 @@ struct HealthPropertyTests {
             var chance = Chance(state: seed)
             var facts = healthy
             for _ in 0..<8 {
-                let before = verdicts(MachineRules.findings(facts, at: now))
+                let before = verdicts(facts.findings(at: now))
                 problem(&chance)(&facts)
-                let after = verdicts(MachineRules.findings(facts, at: now))
-                let later = verdicts(MachineRules.findings(facts, at: now + day))
+                let after = verdicts(facts.findings(at: now))
+                let later = verdicts(facts.findings(at: now + day))
                 #expect(
                     zip(before, after).allSatisfy { $0 <= $1 } && zip(after, later).allSatisfy { $0 <= $1 },
                     "seed \(seed)")
@@ -85,9 +86,9 @@ struct HealthPropertyTests {
                 facts.endDates = [
                     EndDate(of: owner, start: Bool.random(using: &chance) ? end - lifetime : nil, end: end)
                 ]
-                #expect(MachineRules.findings(facts, at: now).hasFailure)
+                #expect(facts.findings(at: now).hasFailure)
                 facts.endDates = [EndDate(of: owner, start: end - lifetime, end: end)]
-                #expect(!MachineRules.findings(facts, at: end - lifetime / 3).hasFailure)
+                #expect(!facts.findings(at: end - lifetime / 3).hasFailure)
             }
         }
     }
@@ -97,7 +98,7 @@ struct HealthPropertyTests {
             var chance = Chance(state: seed)
             var facts = healthy
             for _ in 0..<Int.random(in: 0...3, using: &chance) { problem(&chance)(&facts) }
-            try expectSameVerdictInFleet(MachineRules.findings(facts, at: now))
+            try expectSameVerdictInFleet(facts.findings(at: now))
         }
         for kind in FindingKind.allCases { try expectSameVerdictInFleet([Finding(kind, of: "www", "a detail")]) }
     }
@@ -107,7 +108,7 @@ struct HealthPropertyTests {
             var report = ServerReport(role, host: "host", version: "1")
             report.setFindings(own)
             #expect(try fleetFindings(report).hasFailure == own.hasFailure)
-            #expect(report.problem == nil)
+
         }
     }
 

@@ -1,20 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import KMSFleet
-import KMSSites
+import KMSHealth
+import KMSServing
 import TestSupport
 import Testing
 
 struct MachineRulesTests {
-    private typealias Fact = BadFact<MachineFacts>
+    private typealias Fact = BadFact<AllFacts>
 
     private static let now: Int64 = 1_800_000_000
     private static var cause: CommandFailure { CommandFailure(.input, "a cause") }
     private static var outage: CommandFailure { CommandFailure(.unreachable, "an outage") }
 
-    static var healthy: MachineFacts {
-        var facts = MachineFacts()
-        facts.start = .success(())
+    static var healthy: AllFacts {
+        var facts = AllFacts()
+
         facts.secondKMSs = [(0..<3).map { (.node, "node\($0)", .ready) } + [(.fallback, "node3", .ready)]]
         facts.staplingFiles = [("response", "www.pem", true, false)]
         facts.endDates = [
@@ -32,22 +33,24 @@ struct MachineRulesTests {
         FailedRun(command: "sync", cause: "a cause", since: now - seconds, mayBeOver: mayBeOver)
     }
 
-    private static func stopNode(for seconds: Int64, _ facts: inout MachineFacts) {
+    private static func stopNode(for seconds: Int64, _ facts: inout AllFacts) {
         facts.secondKMSs[0][0].state = .failed(outage)
         facts.outageStarts["node0"] = now - seconds
     }
 
-    private static func stopCA(for seconds: Int64, isTemporary: Bool = true, _ facts: inout MachineFacts) {
+    private static func stopCA(for seconds: Int64, isTemporary: Bool = true, _ facts: inout AllFacts) {
         facts.caOutages = [CAOutage(url: "ca", cause: outage, isTemporary: isTemporary)]
         facts.outageStarts["ca"] = now - seconds
     }
 
-    static var badFacts: [BadFact<MachineFacts>] {
+    static var badFacts: [BadFact<AllFacts>] {
         [
-            Fact(.startFails, .restart, .failure) { $0.start = .failure(cause) },
+            Fact(.startFails, .restart, .failure) { $0.servers.append(Finding(.startFails, cause)) },
             Fact(.moduleMissing, .serving, .warning) { $0.missingModule = ("nginx.conf", "") },
             Fact(.providerFileMissing, .restart, .warning) { $0.providerFileRepair = "adopt" },
-            Fact(.settingsNotLoaded, .restart, .warning) { $0.changedSettingsFile = "settings" },
+            Fact(.settingsNotLoaded, .restart, .warning) {
+                $0.changedSettings = ChangedSettings(file: "settings", mayHaveNewCredential: false)
+            },
             Fact(.credentialNotLoaded, .renewal, .failure) { $0.changedCredentialFile = "key" },
             Fact(.tokenFileUnreadable, .serving, .failure) { $0.unreadableTokenFiles = [("token", "nobody")] },
             Fact(.upstreamRejects, .serving, .failure) { $0.certificatesWithoutClientAuth = [("proxy", "a.pem")] },
@@ -64,8 +67,10 @@ struct MachineRulesTests {
             },
             Fact(.overdue, .renewal, .failure) { $0.unloadedCertificates = [("www", now - 89 * day...now + day)] },
             Fact(.expired, .serving, .failure) { $0.unloadedCertificates = [("www", now - 90 * day...now - 1)] },
-            Fact(.notServed, .serving, .failure) { $0.addressFaults = [("www", .ownListener("a cause"))] },
-            Fact(.otherAddress, .serving, .warning) { $0.addressFaults = [("www", .otherBlock("[::]:443"))] },
+            Fact(.credentialNotLoaded, .renewal, .failure) {
+                $0.changedSettings = ChangedSettings(file: "settings", mayHaveNewCredential: true)
+            },
+            Fact(.otherAddress, .serving, .warning) { $0.missedAddresses = [("www", "[::]:443")] },
             Fact(.loginLimited, .renewal, .warning) { $0.loginLimits = [cause] },
             Fact(.caRenewed, .renewal, .warning) { $0.outdatedCAs = [("kms", now)] },
             expiring(.tlsExpiring, .kmsCertificate(endpoint: "kms")),
@@ -106,17 +111,17 @@ struct MachineRulesTests {
     }
 
     @Test func eachBadFactYieldsItsFinding() throws {
-        #expect(MachineRules.findings(Self.healthy, at: Self.now).allSatisfy { $0.level == .ok })
+        #expect(Self.healthy.findings(at: Self.now).allSatisfy { $0.level == .ok })
         for fact in Self.badFacts {
             var facts = Self.healthy
             try fact.apply(&facts)
-            fact.expect(in: MachineRules.findings(facts, at: Self.now))
+            fact.expect(in: facts.findings(at: Self.now))
         }
     }
 
     @Test func whatWasNotCheckedIsNotOK() {
-        var facts = MachineFacts()
+        var facts = AllFacts()
         facts.secondKMSs = [[(.fallback, "kms", .partlyChecked)]]
-        #expect(MachineRules.findings(facts, at: Self.now).map(\.level) == [.unknown])
+        #expect(facts.findings(at: Self.now).map(\.level) == [.unknown])
     }
 }

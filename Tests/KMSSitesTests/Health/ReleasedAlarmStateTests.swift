@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import Foundation
 import KMSFleet
-import KMSSites
+import KMSHealth
 import Testing
 
 /// An upgrade neither repeats nor forgets what the operator has been told.

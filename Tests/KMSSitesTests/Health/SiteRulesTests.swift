@@ -4,8 +4,9 @@ import Foundation
 import KMSAdmin
 import KMSChains
 import KMSFleet
+import KMSHealth
 import KMSModel
-import KMSSites
+import KMSServing
 import KMSSupport
 import OpenSSLCrypto
 import TestSupport
@@ -138,7 +139,7 @@ struct SiteRulesTests {
     @Test func onlyAHandshakeWithATrustedChainAndAProvenOrderAreOK() throws {
         let server = try FaultyServer(.adoptedWithRenewal)
         func levels(_ depth: Observer.Depth = .full) throws -> [Finding.Level] {
-            try WebServerHealth(server.observer(), statuses: [server.status(depth)]).siteFindings(besides: []).map(
+            try Survey(server.observer(), statuses: [server.status(depth)]).siteFindings(besides: []).map(
                 \.level)
         }
         #expect(try levels() == [.ok, .unknown])
@@ -154,7 +155,7 @@ struct SiteRulesTests {
     @Test func theProbesFindWhatARenewalOrTimeWouldBreak() throws {
         let server = try FaultyServer(.joined)
         func kinds() throws -> [FindingKind?] {
-            let facts = try WebServerHealth(server.observer(), statuses: [server.status()]).probe(isThorough: false)
+            let facts = try Survey(server.observer(), statuses: [server.status()]).probe(isThorough: false)
             return MachineRules.findings(facts, at: server.web.clock.time.seconds).map(\.kind)
         }
         #expect(try kinds().isEmpty)

@@ -6,6 +6,7 @@ extension LoginReport {
     /// The report of an API key during the grace period of its reset.
     package init(replacedAPIKeyUntil end: Timestamp) {
         let detail = "the API key has been replaced, and expires at \(end.rfc3339)"
-        self.init("the API key", warning: (detail, "Install the new API key, and reload NGINX."), expiry: end.seconds)
+        let remedy = "Put the new API key in its place, and restart the programs that use it."
+        self.init("the API key", warning: (detail, remedy), expiry: end.seconds)
     }
 }

@@ -4,7 +4,6 @@ import KMSAdmin
 import KMSBackend
 import KMSClient
 import KMSModel
-import KMSNginx
 import KMSSupport
 import OpenSSLCrypto
 

@@ -2,6 +2,7 @@
 import CommandSupport
 import KMSFleet
 import KMSNginx
+import KMSServing
 import KMSSites
 
 extension Diagnosis {

@@ -4,15 +4,15 @@ import KMSAdmin
 import KMSBackend
 import KMSChains
 import KMSClient
+import KMSHealth
 import KMSModel
 import KMSNginx
-import KMSSites
 
 extension Diagnosis {
     /// Reports what works today and has a known end.
     mutating func expiry(in slot: Configuration.Slot, keys names: [String]) {
         if let nginx, nginxNeedsKMS {
-            judge(slot: slot.label, subject: slot.tokenFile) { $0.probeTokenFile(of: slot, nginx.configuration) }
+            judgeNginx(slot: slot.label, subject: slot.tokenFile) { $0.probeTokenFile(of: slot, nginx.configuration) }
         }
         let keys = (signingKeys[slot.label] ?? []).filter { $0.lastSeconds != nil }
         guard !keys.isEmpty else { return }

@@ -7,7 +7,6 @@ import KMSClient
 import KMSFleet
 import KMSModel
 import KMSNginx
-import KMSSites
 import OpenSSLCrypto
 
 extension Diagnosis {

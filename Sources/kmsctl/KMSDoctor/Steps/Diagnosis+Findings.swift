@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import KMSFleet
+import KMSHealth
 import KMSModel
-import KMSSites
+import KMSNginx
 
 /// Prints the findings that status shares.
 extension Diagnosis {
@@ -11,6 +12,12 @@ extension Diagnosis {
         var facts = MachineFacts()
         probe(&facts)
         show(MachineRules.findings(facts, at: Timestamp.now.seconds), slot: slot, subject: subject)
+    }
+
+    mutating func judgeNginx(slot: String? = nil, subject: String?, _ probe: (inout NginxFacts) -> Void) {
+        var facts = NginxFacts()
+        probe(&facts)
+        show(facts.findings(at: Timestamp.now.seconds), slot: slot, subject: subject)
     }
 
     /// Doctor tests what holds now, so it leaves out the timers' last runs.

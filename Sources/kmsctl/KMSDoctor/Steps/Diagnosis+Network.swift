@@ -3,8 +3,8 @@ import Glibc
 import KMSAdmin
 import KMSClient
 import KMSFleet
+import KMSHealth
 import KMSModel
-import KMSSites
 import KMSSupport
 import KMSTransport
 

@@ -3,8 +3,8 @@ import CommandSupport
 import KMSAdmin
 import KMSClient
 import KMSFleet
+import KMSHealth
 import KMSNginx
-import KMSSites
 import KMSSupport
 
 extension Diagnosis {
@@ -45,7 +45,7 @@ extension Diagnosis {
         case .notRun(let reason):
             skip(.nginx, slot: nil, subject: nginx.path, "the keys were not loaded with NGINX: \(reason)")
         case .failed(let failure):
-            judge(subject: nginx.path) { $0.start = .failure(failure) }
+            show([Finding(.startFails, failure)], subject: nginx.path)
             loaded = nil
         }
         for finding in NginxRules(nginx, keys: keys).findings(loaded: loaded) {
@@ -58,12 +58,12 @@ extension Diagnosis {
     }
 
     /// Warns if the running NGINX has other libraries or settings than those that doctor tests.
-    mutating func nginxRestart(_ nginx: LocalNginx, settingsFile: String, digest: SettingsDigest) {
+    mutating func nginxRestart(_ nginx: LocalNginx, settings: Configuration) {
         if let libraries = NginxProcess(nginx.configuration)?.replacedLibraries, !libraries.isEmpty {
             let detail = "NGINX still runs libraries that have been replaced: \(Output.firstFew(libraries))"
             let remedy = "Restart NGINX with `\(NginxProgram.restartCommand)`."
             show([Finding(.nginxAdvice, detail, remedy: remedy)], subject: nginx.path)
         }
-        judge(subject: settingsFile) { $0.probeSettings(digest, file: settingsFile, nginx.configuration) }
+        judgeNginx(subject: settings.source) { $0.probeSettings(settings, nginx.configuration) }
     }
 }

@@ -4,7 +4,7 @@ import KMSAdmin
 import KMSBackend
 import KMSClient
 import KMSFleet
-import KMSSites
+import KMSServing
 import KMSTransport
 
 // Tests each node of a slot, and reports where the nodes differ.

@@ -3,8 +3,9 @@ import CommandSupport
 import KMSAdmin
 import KMSClient
 import KMSFleet
+import KMSHealth
 import KMSModel
-import KMSSites
+import KMSRenewal
 
 extension Diagnosis {
     /// Whether this machine is a renewer on which nothing uses the module.

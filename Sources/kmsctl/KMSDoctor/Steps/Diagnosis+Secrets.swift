@@ -4,7 +4,7 @@ import KMSAdmin
 import KMSClient
 import KMSFleet
 import KMSNginx
-import KMSSites
+import KMSRenewal
 import KMSSupport
 import OpenSSLCrypto
 

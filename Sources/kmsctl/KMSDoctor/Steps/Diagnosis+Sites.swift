@@ -5,7 +5,9 @@ import KMSAdmin
 import KMSChains
 import KMSClient
 import KMSFleet
+import KMSHealth
 import KMSNginx
+import KMSServing
 import KMSSites
 
 extension Diagnosis {
@@ -16,41 +18,49 @@ extension Diagnosis {
     mutating func sites(isRequested: Bool, _ options: ConnectionOptions) {
         let renewedHere = renewers(options)
         do {
-            var host = try SiteHost(nginx ?? .absent, nil)
-            if !targets.isEmpty { host.session = sessions(options) }
-            let observer = try Observer(host)
-            observer.timers = Timers()
-            func isChosen(_ site: Site) -> Bool { options.slot == nil || site.slot ?? options.slot == options.slot }
-            // A user other than root cannot judge every site.
-            let served = observer.inventory.sitesAndServices.filter(isChosen).filter {
-                access($0.certificateFile, R_OK) == 0 || errno != EACCES
+            var settings = try MachineSettings(nil)
+            if !targets.isEmpty { settings.session = sessions(options) }
+            // Doctor has reported an NGINX that it cannot read.
+            let machine = Machine(with: try nginx.map(FoundNginx.readable) ?? FoundNginx(path: nil), settings)
+            let coversNginx = nginx != nil
+            let isWanted = coversNginx && (isRequested || nginxNeedsKMS)
+            let scope = Survey.Scope(servers: { coversNginx || $0 != NginxServer.name }) { all in
+                // A user other than root cannot judge every site.
+                let served = all.filter { options.slot == nil || $0.slot ?? options.slot == options.slot }
+                    .filter { access($0.certificateFile, R_OK) == 0 || errno != EACCES }
+                return isWanted || served.contains(where: \.isManaged) ? served : []
             }
-            if served.contains(where: \.isManaged) || (nginx != nil && (isRequested || nginxNeedsKMS)) {
-                survey(served, observer, isRequested: isRequested)
+            let survey = try Survey(machine, of: scope, .sample(milliseconds: Self.handshakeMilliseconds))
+            for server in survey.unreadable {
+                reportProblem(.site, subject: nginx?.path, server.cause, isError: geteuid() == 0)
             }
-            renewals(of: served.filter { $0.service == nil && !renewedHere.contains($0.key ?? "") }, host)
+            if isWanted || !survey.statuses.isEmpty { show(survey, isRequested: isRequested) }
+            let own = survey.statuses.map(\.site).filter {
+                $0.server == NginxServer.name && !renewedHere.contains($0.key ?? "")
+            }
+            if let nginx { renewals(of: own, RenewalCheck(nginx, settings), after: machine.state.run) }
         } catch {
             reportProblem(.site, subject: nginx?.path, CommandFailure(error), isError: geteuid() == 0)
         }
         if let nginx { adoptedKeyFiles(of: nginx) }
     }
 
-    private mutating func survey(_ sites: [Site], _ observer: Observer, isRequested: Bool) {
-        let (statuses, quickOnly) = observer.survey(sites, milliseconds: Self.handshakeMilliseconds)
-        let isManaged = sites.contains(where: \.isManaged)
+    private mutating func show(_ survey: Survey, isRequested: Bool) {
+        let statuses = survey.statuses
+        let quickOnly = survey.quickOnly
+        let isManaged = statuses.contains(where: \.site.isManaged)
         // A file that the user has named need not belong to a running NGINX.
         let isInUse = isManaged || (!isRequested && geteuid() == 0)
         if !isInUse, statuses.contains(where: { $0.state == .nginxStopped }) {
             skip(.site, slot: nil, "\(FindingKind.nginxStopped.name): NGINX is not running, so no handshake was made")
         }
         report(statuses.filter { isInUse || $0.state != .nginxStopped })
-        let health = WebServerHealth(observer, statuses: statuses)
-        judge { $0 = health.probeNginx(isThorough: true) }
-        show(health.keyFileFindings)
+        judge { $0 = survey.probeServers(isThorough: true) }
+        show(survey.keyFileFindings)
         // After a failed step, these would only show its effect.
         if isInUse, failure == nil, isRequested || geteuid() == 0 {
-            judge { $0.start = health.testStart() }
-            if isManaged { show(health.kmsFindings()) }
+            show(survey.testStarts())
+            if isManaged { show(survey.kmsFindings()) }
         }
         if quickOnly > 0 { skip(.site, slot: nil, "no time was left for the handshakes of \(quickOnly) certificates") }
     }
@@ -89,11 +99,10 @@ extension Diagnosis {
         pass(.nginx, subject: probe.text, "\(probe.text) serves its certificate (\(chain.summary))\(others)")
     }
 
-    private mutating func renewals(of sites: [Site], _ host: SiteHost) {
-        let check = RenewalCheck(host)
+    private mutating func renewals(of sites: [InstalledSite], _ check: RenewalCheck, after run: RunRecord?) {
         var passed: [String: [String]] = [:]
         judge { facts in
-            facts.addLastSync(of: host.nginx)
+            if let run { facts.add(run) }
             for site in sites {
                 if site.isRenewedBySync {
                     guard let summary = check.run(for: site, into: &facts) else { continue }

@@ -3,8 +3,9 @@ import KMSAdmin
 import KMSBackend
 import KMSClient
 import KMSFleet
+import KMSHealth
 import KMSModel
-import KMSSites
+import KMSServing
 import KMSSupport
 import KMSTransport
 import OpenSSLCrypto
@@ -38,7 +39,7 @@ extension Diagnosis {
             omit([.list, .signature], slot: label)
             return .loginFailed
         }
-        if let warning = backend.loginReport?.warning {
+        if let warning = slot.withOwnRemedy(backend.loginReport)?.warning {
             judge(slot: label) { $0.loginLimits = [CommandFailure(.input, warning.detail, remedy: warning.remedy)] }
         }
         guard let listed = list(slot, backend, wanted: names) else {

@@ -19,11 +19,9 @@ struct DoctorPlan {
     private(set) var notes: [String] = []
     private(set) var warnings: [Warning] = []
     let countersDirectory: String?
-    let source: String
-    let digest: SettingsDigest
+    let configuration: Configuration
 
     init(_ options: ConnectionOptions, unitVariables: [String]) throws(CommandFailure) {
-        let configuration: Configuration
         do {
             configuration = try Configuration.load(environment: Environment.value)
         } catch {
@@ -32,8 +30,7 @@ struct DoctorPlan {
                 remedy: "Correct the configuration; kms-pkcs11.conf(5) explains every setting.")
         }
         countersDirectory = configuration.log.countersDirectory
-        source = configuration.source
-        digest = configuration.digest
+
         notes = ["read from \(configuration.source)"]
         noteUnitVariables(unitVariables)
         do {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import KMSAdmin
+import KMSServing
 import KMSSupport
 
 /// Changes single directives, and keeps every other byte.

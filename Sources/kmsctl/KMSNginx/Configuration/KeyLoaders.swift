@@ -34,7 +34,7 @@ package struct KeyLoaders {
 
     var hasOtherProvider: Bool { openSSL?.loaded("providers").contains { $0.name == "pkcs11" } ?? false }
 
-    func isOwn(engine id: String) -> Bool {
+    package func isOwn(engine id: String) -> Bool {
         let section = openSSL?.loaded("engines").first { name, section in
             name == id || openSSL?.value("engine_id", in: section) == id
         }?.section

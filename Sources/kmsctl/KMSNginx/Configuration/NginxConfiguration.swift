@@ -77,7 +77,7 @@ package struct NginxConfiguration {
     package private(set) var directives: [NginxDirective] = []
     package private(set) var blocks: [Block] = []
     /// The operator's command that controls this NGINX.
-    var command: NginxCommandLine?
+    package var command: NginxCommandLine?
     /// The indices of the main context's directives.
     private var main: [Int] = []
     /// Relative paths start here.
@@ -97,7 +97,7 @@ package struct NginxConfiguration {
     }
 
     /// A configuration without directives.
-    init() { folder = "" }
+    package init() { folder = "" }
 
     /// The arguments of each directive with this name.
     package func arguments(of name: String) -> [ArraySlice<String>] {

@@ -2,6 +2,7 @@
 import CommandSupport
 import KMSAdmin
 import KMSChains
+import KMSServing
 import KMSSupport
 import OpenSSLCrypto
 
@@ -15,7 +16,7 @@ package struct NginxSite {
     /// Host names that select it.
     package let names: [AlternativeName]
     /// Its `server_name` values as they are written.
-    let patterns: [String]
+    package let patterns: [String]
     /// False for a block that only inherits its certificate, and serves plain HTTP.
     package fileprivate(set) var acceptsTLS: Bool = true
     fileprivate var listeners: [Listener] = []
@@ -35,9 +36,22 @@ package struct NginxSite {
         listeners.lazy.compactMap { Self.probe(at: $0, for: chain) }.first
     }
 
-    /// One probe for each of its addresses that this machine has.
-    package func probes(for chain: CertificateChain) -> [TLSProbe] {
-        listeners.compactMap { Self.probe(at: $0, for: chain) }
+    /// One listener for each of its certified names at each of its addresses that this machine has.
+    package func listeners(for chain: CertificateChain) -> [SiteListener] {
+        let uncertified = Set(names.notCovered(by: chain.names))
+        let certified = names.filter { !uncertified.contains($0) }
+        return listeners.flatMap { listener -> [SiteListener] in
+            guard let address = SocketAddress(listener.address), address.isLocal else { return [] }
+            guard !certified.isEmpty else {
+                return Self.probe(at: listener, for: chain).map { [SiteListener($0)] } ?? []
+            }
+            let own = Set(listener.names)
+            return certified.map { name in
+                var probe = TLSProbe(address, serverName: name.text)
+                probe.usesProxyProtocol = listener.usesProxyProtocol
+                return SiteListener(probe, isExclusive: own.contains(name))
+            }
+        }
     }
 
     /// The probes with its name for the addresses that it misses, each with the address of the `listen` line.
@@ -143,14 +157,5 @@ extension NginxConfiguration {
         if UInt16(word) != nil { return "*:" + word }
         let address = word.hasSuffix("]") || !word.contains(":") ? word + ":80" : word
         return address.hasPrefix("0.0.0.0:") ? "*" + address.dropFirst("0.0.0.0".count) : address
-    }
-}
-
-extension HostName {
-    /// A host name that matches a name or a leading wildcard.
-    package static func example(of pattern: String) -> String? {
-        pattern == "_"
-            ? nil
-            : parse(pattern.hasPrefix("*.") ? "kmsctl" + pattern.dropFirst() : String(pattern.trimmingPrefix(".")))
     }
 }

@@ -3,6 +3,7 @@ import CommandSupport
 import KMSAdmin
 import KMSChains
 import KMSModel
+import KMSServing
 import OpenSSLCrypto
 
 /// Handshakes with `server` blocks before and after a change.
@@ -83,10 +84,4 @@ package struct SiteHandshakes {
 extension NginxConfiguration {
     /// The position of each block among the `server` blocks. Unlike a block's index, it survives kmsctl's edits.
     package var serverOrdinals: [Int: Int] { Dictionary(zip(servers(), 0...)) { first, _ in first } }
-}
-
-extension CertificateChain {
-    package var isRSA: Bool {
-        (try? PublicKey(subjectPublicKeyInfo: publicKeyInfo, in: ToolContext.get()).kind().objectType) == .rsa
-    }
 }

@@ -4,6 +4,8 @@ import KMSAdmin
 import KMSClient
 import KMSFleet
 import KMSNginx
+import KMSRenewal
+import KMSServing
 
 /// Adds this machine's renewers to the facts of `IdentityRule`, and connects as the identity that it picks.
 package struct CommandAccess {
@@ -106,7 +108,8 @@ package struct CommandAccess {
     /// Connects for a key, or for a site of this machine's NGINX.
     ///
     /// - Parameter renewer: the renewer on this machine that renews the key.
-    package static func connect(for need: Need, site: Site?, renewer: Renewer?, _ given: ConnectionOptions) throws
+    package static func connect(for need: Need, site: InstalledSite?, renewer: Renewer?, _ given: ConnectionOptions)
+        throws
         -> any KeyManager
     {
         if let renewer {

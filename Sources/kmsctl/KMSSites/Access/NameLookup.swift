@@ -6,6 +6,8 @@ import KMSChains
 import KMSFleet
 import KMSModel
 import KMSNginx
+import KMSRenewal
+import KMSServing
 
 /// Reads the name that a `key`, `cert`, `site` or `audit` command is given.
 ///
@@ -13,7 +15,7 @@ import KMSNginx
 package struct NameLookup {
     package enum FoundSite {
         /// A site of this machine.
-        case local(Site, LocalNginx)
+        case local(InstalledSite, LocalNginx)
         /// A site in the KMS that this machine's NGINX does not have.
         case stored(StoredSite, FleetAccess)
 
@@ -54,13 +56,14 @@ package struct NameLookup {
     /// The certificates of the site with this name, on this machine or else in the KMS. There is at least one.
     package func sites(named name: String, onlyLocal: Bool = false) throws -> [FoundSite] {
         // A renewal machine needs no NGINX.
-        let hasNginx = nginxConf != nil || NginxProgram() != nil
-        let nginx = hasNginx ? try LocalNginx(path: nginxConf) : .absent
         do {
+            guard nginxConf != nil || NginxProgram() != nil else {
+                throw CommandFailure(.notFound, "there is no site \"\(name)\"", remedy: "This machine has no NGINX.")
+            }
+            let nginx = try LocalNginx(path: nginxConf)
             return try Inventory(nginx).sites(named: name).map { .local($0, nginx) }
         } catch let failure as CommandFailure where failure.code == .notFound && !onlyLocal {
-            let lack = CommandFailure(.notFound, "there is no site \"\(name)\"", remedy: "This machine has no NGINX.")
-            return try storedSites(named: name, localFailure: hasNginx ? failure : lack)
+            return try storedSites(named: name, localFailure: failure)
         }
     }
 
@@ -166,12 +169,7 @@ package struct NameLookup {
     /// Fails if the name is ambiguous.
     package static func only(_ found: [FoundSite], named name: String) throws -> FoundSite? {
         guard found.count > 1 else { return found.first }
-        throw ambiguity(of: name, among: found.map(\.selector))
+        throw CommandFailure.ambiguity(of: name, among: found.map(\.selector))
     }
 
-    package static func ambiguity(of name: String, among selectors: [String]) -> CommandFailure {
-        CommandFailure(
-            .input, "\(name) has several certificates",
-            remedy: "Specify one of these instead: \(Output.firstFew(selectors)).")
-    }
 }

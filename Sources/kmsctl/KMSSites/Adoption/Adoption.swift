@@ -6,8 +6,12 @@ import KMSAdmin
 import KMSChains
 import KMSClient
 import KMSFleet
+import KMSHealth
 import KMSModel
 import KMSNginx
+import KMSRenewal
+import KMSServices
+import KMSServing
 import KMSSupport
 
 /// One run of `kmsctl nginx adopt`.
@@ -19,7 +23,8 @@ package final class Adoption: SiteChange {
     package var failure: CommandFailure? { siteFailure ?? (hasBegun ? nil : importer.lackOfAccess) }
     package var isEmpty: Bool { plan.items.isEmpty && !repair.hasChanges && chainURL == .unchanged }
 
-    private let host: SiteHost
+    private let nginx: LocalNginx
+    private let host: MachineSettings
     private let access: ServerAccess
     private let options: AdoptionOptions
     private let importer: KeyImporter
@@ -32,11 +37,10 @@ package final class Adoption: SiteChange {
     private var siteFailure: CommandFailure?
     private var loader: LoaderSetup?
     /// The sites that this server has renewed by itself, and gives to the renewer.
-    private var handedOver: [Site] = []
+    private var handedOver: [InstalledSite] = []
     /// The keys whose chains the KMS has refused, with the cause.
     private var unstored: [(key: String, failure: CommandFailure)] = []
 
-    private var nginx: LocalNginx { host.nginx }
     private var rules: CertificateRules { host.rules }
     private var settings: ModuleSettings? { repair.settings == nil ? access.settings : nil }
     private var blocks: Set<Int> { Set(plan.items.flatMap(\.members).map(\.use.server)) }
@@ -57,15 +61,17 @@ package final class Adoption: SiteChange {
 
     /// Makes the plan, and changes nothing.
     ///
-    /// - Parameter host: a host without a connection, because `access` has the sessions.
-    package init(_ host: SiteHost, _ access: ServerAccess, options: AdoptionOptions) throws {
+    /// - Parameter host: settings without a connection, because `access` has the sessions.
+    package init(_ nginx: LocalNginx, _ host: MachineSettings, _ access: ServerAccess, options: AdoptionOptions) throws
+    {
+        self.nginx = nginx
         self.host = host
         self.access = access
         self.options = options
-        (list, chainURL) = try Self.readSites(of: host.nginx, options)
+        (list, chainURL) = try Self.readSites(of: nginx, options)
         (importer, stored) = try Self.readKMS(access, options)
-        plan = try AdoptionPlan(host.nginx, list, stored, slot: access.slot.label, options: options, rules: host.rules)
-        repair = try SiteRepair(host, access, importer, options, besides: plan.items, stored)
+        plan = try AdoptionPlan(nginx, list, stored, slot: access.slot.label, options: options, rules: host.rules)
+        repair = try SiteRepair(nginx, host, access, importer, options, besides: plan.items, stored)
         plan.leave(repair.hosts, keyFiles: repair.keyFiles)
         try checkSELinux()
         let sites = try lookUpKeys()
@@ -160,7 +166,7 @@ package final class Adoption: SiteChange {
         }
         try Transaction(nginx.server).test()
         if options.usesTimer, !plan.renewed.isEmpty || !plan.followers.isEmpty {
-            try SyncTimer.checkAvailable(for: nginx)
+            try SyncTimer.checkAvailable(with: nginx.option)
         }
         guard let renewal = plan.renewed.first?.renewal else { return loader }
         // lego must be able to test the renewal, too.
@@ -209,8 +215,12 @@ package final class Adoption: SiteChange {
         if hasEdits, repaired.failure != nil { repaired = try repair.syncSites(coversGroup: true) }
         siteFailure = repaired.failure ?? siteFailure
         var outcome = outcome(verified: verified, repairs: repaired.entries)
-        // After a failure, the next attempt may need the permission to import.
-        if failure == nil { outcome.conclusion = conclusion(revocation: try access.retireFile()) }
+        // After a failure or a skip, the next attempt may need the permission to import.
+        if failure == nil {
+            let isFinal = plan.skipped.isEmpty || options.allowsSkips
+            outcome.conclusion = conclusion(revocation: isFinal ? try access.retireFile() : nil)
+            outcome.conclusion?.keepsFile = !isFinal && access.file != nil
+        }
         report = wording.report(of: outcome)
     }
 
@@ -298,7 +308,7 @@ package final class Adoption: SiteChange {
     /// - Returns: the `server` blocks that a handshake has verified.
     private func install(_ files: SiteFiles, in transaction: Transaction) throws -> Set<Int> {
         var handshakes = SiteHandshakes(nginx, blocks: blocks)
-        let enablesTimer = options.usesTimer && SyncTimer.isAvailable(for: nginx)
+        let enablesTimer = options.usesTimer && SyncTimer.isAvailable(with: nginx.option)
         for index in plan.items.indices {
             plan.items[index].site.usesTimer = enablesTimer
             if let name = access.file?.name { plan.items[index].site.record?.adoptedBy = name }
@@ -306,7 +316,9 @@ package final class Adoption: SiteChange {
         loader?.record(in: &list)
         let names = Set(plan.items.map(\.site.name))
         let groupNames = Set(plan.byRenewer.map(\.site.name))
-        handedOver = list.sites.filter { $0.renewal != nil && groupNames.contains($0.name) }.map { Site($0, nginx) }
+        handedOver = list.sites.filter { $0.renewal != nil && groupNames.contains($0.name) }.map {
+            InstalledSite($0, in: nginx.directory)
+        }
         list.sites = list.sites.filter { !names.contains($0.name) } + plan.items.map(\.site)
         list.editedFiles = (list.editedFiles + files.editor.files.map(\.realPath)).unique
         if let settings { list.connection = settings.record(after: list.connection) }
@@ -337,7 +349,7 @@ package final class Adoption: SiteChange {
         if try !nginx.restartIfOutdated(in: transaction) { try transaction.testAndReload(nginx) }
         try ModuleSettings.checkLoaded(by: nginx)
         try handshakes.verify(nginx)
-        try TestOrders.ofThisServer(plan.items, host, connect: access.signing.get)
+        try TestOrders.ofThisServer(plan.items, nginx, host, connect: access.signing.get)
         try storeChains()
         for (service, _) in services where !PrivateFile.exists(service.recordFile) { try service.save(in: transaction) }
         for file in (plan.renewed + plan.followers.map(\.site)).flatMap(\.disabledFiles) {
@@ -380,7 +392,8 @@ package final class Adoption: SiteChange {
         }
         return AdoptionReport.Outcome(
             verified: verified, repairs: repairs, unstored: unstored, storesChains: stored.storesChains,
-            renewerTests: renewerTests, syncCommand: SyncTimer.command(for: nginx), blockingCost: measureBlocking(),
+            renewerTests: renewerTests, syncCommand: SyncTimer.command(with: nginx.option),
+            blockingCost: measureBlocking(),
             services: services.map { ServiceSteps($0.service, chain: $0.chain) })
     }
 

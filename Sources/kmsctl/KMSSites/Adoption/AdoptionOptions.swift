@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
+import KMSRenewal
 
 /// The operator's choices for `kmsctl nginx adopt`.
 package struct AdoptionOptions {
@@ -9,6 +10,8 @@ package struct AdoptionOptions {
     package var acceptsNoRenewal: Bool = false
     /// Released scripts repeat an adoption, so an engine's line changes only on request.
     package var takesEngineKeys: Bool = false
+    /// Whether a skipped site is no reason for another run.
+    package var allowsSkips: Bool = false
     package var checksSELinux: Bool = true
     package var email: String?
     package var acmeServer: String?

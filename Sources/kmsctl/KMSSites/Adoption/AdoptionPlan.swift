@@ -6,6 +6,8 @@ import KMSChains
 import KMSFleet
 import KMSModel
 import KMSNginx
+import KMSRenewal
+import KMSServing
 import KMSSupport
 import OpenSSLCrypto
 

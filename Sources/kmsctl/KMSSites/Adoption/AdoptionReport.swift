@@ -3,7 +3,9 @@ import CommandSupport
 import KMSAdmin
 import KMSChains
 import KMSFleet
+import KMSHealth
 import KMSNginx
+import KMSServices
 import KMSSupport
 
 /// The words of an adoption's plan and result. They are a function of the facts, without any I/O.
@@ -70,6 +72,8 @@ struct AdoptionReport {
         var keyFiles: [String]
         /// What a command needs to select this NGINX.
         var nginxOption: String
+        /// Whether the server file stays usable, for a skipped site.
+        var keepsFile: Bool = false
     }
 
     let plan: AdoptionPlan
@@ -223,6 +227,11 @@ struct AdoptionReport {
     }
 
     private func revocationNotes(_ conclusion: Conclusion) -> [String] {
+        if conclusion.keepsFile {
+            return [
+                "The server file can still import the skipped keys. If none is wanted, repeat this command with --allow-skipped, which ends that."
+            ]
+        }
         guard let revocation = conclusion.revocation else { return [] }
         let hasLeftSites = !plan.skipped.isEmpty || !plan.excepted.isEmpty
         guard hasLeftSites, let server = conclusion.serverName else { return [revocation] }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import KMSRenewal
 
 /// Runs test orders at the same time, on one thread: while lego waits for the CA, the next order starts.
 final class ConcurrentTests {

@@ -8,6 +8,8 @@ import KMSClient
 import KMSFleet
 import KMSModel
 import KMSNginx
+import KMSRenewal
+import KMSServing
 import KMSSupport
 import OpenSSLCrypto
 

@@ -2,6 +2,7 @@
 import CommandSupport
 import KMSAdmin
 import KMSNginx
+import KMSServing
 
 /// Points the lines that a template has reverted at kmsctl's files again, where the originals no longer work.
 ///

@@ -4,6 +4,7 @@ import KMSAdmin
 import KMSChains
 import KMSFleet
 import KMSNginx
+import KMSServing
 import OpenSSLCrypto
 
 /// The chain files that another server publishes, as an adoption finds them.

@@ -5,6 +5,7 @@ import KMSAdmin
 import KMSChains
 import KMSModel
 import KMSNginx
+import KMSServing
 import KMSSupport
 
 /// How to replace the keys that an adoption has taken from a disk, with the KMS in use.
@@ -87,7 +88,10 @@ extension ReplacementAdvice {
         let site = item.site
         let sync = "Then run here: kmsctl site rotate \(site.name.shellWord) --key \(key.shellWord)\(nginxOption)"
         guard site.renewal == nil else { return [sync] }
-        return [KeyMove.requestAdvice(key: key, names: item.chain.names, edits: site.edits), sync]
+        return [
+            KeyMove.requestAdvice(key: key, names: item.chain.names, file: site.edits.last { !$0.isOfKey }?.source),
+            sync,
+        ]
     }
 
     private static func typeOptions(of key: Sobject?) -> String {

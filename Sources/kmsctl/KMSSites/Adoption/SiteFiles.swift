@@ -4,6 +4,8 @@ import KMSAdmin
 import KMSChains
 import KMSFleet
 import KMSNginx
+import KMSRenewal
+import KMSServing
 import KMSSupport
 import OpenSSLCrypto
 
@@ -109,7 +111,7 @@ struct SiteFiles {
             original: first?.original ?? editor.argument(of: directive), source: first?.source ?? source,
             digest: try first?.digest ?? digest(ofKeyFile: source))
         if !edit.isOfKey {
-            edit.certificateDigest = first == nil ? Self.digest(ofFile: source) : first?.certificateDigest
+            edit.certificateDigest = first == nil ? SiteList.Edit.digest(ofFile: source) : first?.certificateDigest
         }
         site.edits.append(edit)
         editor.setArgument(of: directive, to: NginxDirective.quoted(path(name)))
@@ -118,22 +120,11 @@ struct SiteFiles {
 
     private mutating func digest(ofKeyFile path: String) throws -> String? {
         if let known = digests[path] { return known }
-        let digest = try Self.digest(ofKeyFile: path)
+        let digest = try SiteList.Edit.digest(ofKeyFile: path)
         digests[path] = digest
         return digest
     }
 
-    /// Returns nil if the file has no private key.
-    static func digest(ofKeyFile path: String) throws -> String? {
-        KeyFileKind.isIrreplaceable(path) ? digest(ofFile: path) : nil
-    }
-
-    /// Returns nil if the file cannot be read.
-    static func digest(ofFile path: String) -> String? {
-        guard var file = try? GivenFile(path: path) else { return nil }
-        defer { file.bytes.withUnsafeMutableBytes { Secret.wipe($0) } }
-        return try? file.bytes.sha256
-    }
 }
 
 /// Finds the edit that made a directive name one of kmsctl's files.

@@ -5,19 +5,25 @@ import KMSAdmin
 import KMSChains
 import KMSClient
 import KMSFleet
+import KMSHealth
 import KMSNginx
+import KMSRenewal
+import KMSServices
+import KMSServing
 import OpenSSLCrypto
 
 /// The part of `kmsctl nginx adopt` for sites that name a key in the KMS already.
 ///
 /// It restores what they lack: the connection, a key, a record, a file or the timer. Then each must pass its check.
 final class SiteRepair {
-    private var host: SiteHost
+    private var nginx: LocalNginx
+    private var host: MachineSettings
+    private let chainURL: String?
     private let importer: KeyImporter
     private let stored: StoredSites
     private let statuses: [SiteStatus]
     private let needsTimer: Bool
-    private var lostKeys: [(site: Site, path: String, key: KeyFile)] = []
+    private var lostKeys: [(site: InstalledSite, path: String, key: KeyFile)] = []
     /// Nil if nothing is missing, or if the new sites install it.
     let settings: ModuleSettings?
     /// Whether a server file connects this machine to a group that has sites or a renewer.
@@ -29,7 +35,6 @@ final class SiteRepair {
     /// The names of the sites that needed a repair.
     private var repaired: Set<String> = []
 
-    private var nginx: LocalNginx { host.nginx }
     var hasSites: Bool { !statuses.isEmpty }
     var hasChanges: Bool { !notes.isEmpty || statuses.contains { !repairs(of: $0).isEmpty } }
     var rewritesConfiguration: Bool { loader?.library != nil }
@@ -46,10 +51,11 @@ final class SiteRepair {
     }
 
     init(
-        _ base: SiteHost, _ access: ServerAccess, _ importer: KeyImporter, _ options: AdoptionOptions,
+        _ nginx: LocalNginx, _ base: MachineSettings, _ access: ServerAccess, _ importer: KeyImporter,
+        _ options: AdoptionOptions,
         besides items: [AdoptionPlan.Item], _ stored: StoredSites
     ) throws {
-        let nginx = base.nginx
+        self.nginx = nginx
         hasNewSites = !items.isEmpty
         self.stored = stored
         joins = stored.isFleet && access.file != nil
@@ -57,9 +63,10 @@ final class SiteRepair {
         host = base
         host.session = { $0 == access.slot.label ? access.signing : SharedSession(slot: $0, access.options) }
         host.firstSlot = access.slot.label
-        host.chainURL = options.chainURL
-        let observer = try Observer(host)
-        lacksSnippet = observer.challenge.isSnippetMissing
+        chainURL = options.chainURL
+        let observer = Observer(Machine(with: .readable(nginx), host, chainURL: chainURL))
+        let server = try observer.machine.nginx
+        lacksSnippet = server.challenge.isSnippetMissing
         let adoptedNames = Set(items.map(\.site.name))
         let adoptedFiles = Set(
             items.flatMap(\.members).map(\.use.directive.value).map {
@@ -67,12 +74,12 @@ final class SiteRepair {
             })
         let wanted = Set(options.sites.map { $0.lowercased() })
         let exceptions = Set(options.exceptions.map { $0.lowercased() })
-        let sites = observer.inventory.sites.filter { site in
+        let sites = server.installations.filter { site in
             if case .configuration(let source) = site.origin, source.isInKMS != true { return false }
             let isWanted = wanted.isEmpty || site.hosts.contains(where: wanted.contains)
             let isChosen = isWanted && !site.hosts.contains(where: exceptions.contains)
             let isAdoptedNow = adoptedNames.contains(site.name) || adoptedFiles.contains(site.keyFile)
-            let isInUse = !site.isManaged || observer.inventory.uses.keyFiles.contains(site.keyFile)
+            let isInUse = !site.isManaged || server.inventory.uses.keyFiles.contains(site.keyFile)
             return isChosen && isInUse && !isAdoptedNow && site.slot ?? access.slot.label == access.slot.label
         }
         statuses = sites.map { site in
@@ -86,7 +93,7 @@ final class SiteRepair {
         }
         needsTimer =
             options.usesTimer && (usesSync || (joins && sites.isEmpty && items.isEmpty))
-            && !Timers().isRunning(SyncTimer.name) && SyncTimer.isAvailable(for: nginx)
+            && !Timers().isRunning(SyncTimer.name) && SyncTimer.isAvailable(with: nginx.option)
         if sites.contains(where: \.isManaged) {
             loader = try items.isEmpty || !nginx.hasModule ? LoaderSetup(nginx) : nil
         } else {
@@ -106,17 +113,19 @@ final class SiteRepair {
         }
     }
 
+    private var machine: Machine { Machine(with: .readable(nginx), host, chainURL: chainURL) }
+
     /// Whether the KMS signs a handshake of the running NGINX.
     func provesConnection() throws -> Bool {
-        let observer = try Observer(host)
+        let observer = Observer(machine)
         return statuses.prefix(3).contains { observer.status(of: $0.site, .full).observation.hasSigned }
     }
 
     /// The original file of a key that the KMS no longer has.
-    private static func lostKey(_ status: SiteStatus) -> (site: Site, path: String, key: KeyFile)? {
+    private static func lostKey(_ status: SiteStatus) -> (site: InstalledSite, path: String, key: KeyFile)? {
         guard let keys = status.observation.keys, keys.canSign.isEmpty else { return nil }
         for edit in status.site.entry?.edits.reversed() ?? [] where edit.isOfKey && edit.digest != nil {
-            guard (try? SiteFiles.digest(ofKeyFile: edit.source)) == edit.digest,
+            guard (try? SiteList.Edit.digest(ofKeyFile: edit.source)) == edit.digest,
                 let key = try? KeySurvey.key(in: edit.source, passwordFile: nil), let content = key.content
             else { continue }
             // A rotation was meant to end the key that has been on a disk.
@@ -144,7 +153,7 @@ final class SiteRepair {
 
     /// A site with a chain file was renewed here, and needs --acme-email instead.
     private func lacksOnlyRecord(_ status: SiteStatus) -> Bool {
-        guard status.observation.lacksRecord(of: status.site), status.observation.record?.renewal != .server else {
+        guard status.lacksRecord, status.observation.record?.renewal != .server else {
             return false
         }
         let site = status.site
@@ -319,13 +328,14 @@ final class SiteRepair {
     /// Syncs the sites with these key files. With `coversGroup`, it also follows the renewer, and sends the report.
     func sync(files: Set<String>, coversGroup: Bool) throws -> (outcomes: [SiteSync.Outcome], failure: CommandFailure?)
     {
-        host.nginx = try nginx.reread()
-        let observer = try Observer(host)
+        nginx = try nginx.reread()
+        let machine = machine
+        _ = try machine.nginx
         var options: SiteSync.Options = .deployment
         options.coversGroup = coversGroup
         options.isAdoption = true
-        let sync = SiteSync(observer, options: options)
-        let outcomes = try sync.run(observer.inventory.sitesAndServices.filter { files.contains($0.keyFile) })
+        let sync = SiteSync(machine, options: options)
+        let outcomes = try sync.run(machine.installations.filter { files.contains($0.keyFile) })
         let unwritten = outcomes.first { $0.site.service != nil && $0.status.observation.installed == nil }
         return (outcomes.filter { $0.site.service == nil }, sync.failure ?? unwritten?.failure)
     }

@@ -7,6 +7,8 @@ import KMSClient
 import KMSFleet
 import KMSModel
 import KMSNginx
+import KMSRenewal
+import KMSServing
 import KMSSupport
 import OpenSSLCrypto
 
@@ -74,7 +76,7 @@ final class StoredSites {
     }
 
     /// The record for an adopted site whose chain the KMS lacks, if this adoption can store it.
-    func missingRecord(of site: Site, installed: CertificateChain?) -> SiteRecord? {
+    func missingRecord(of site: InstalledSite, installed: CertificateChain?) -> SiteRecord? {
         guard let entry = site.entry, site.store != nil, let installed, isListed, byKey[entry.key] == nil else {
             return nil
         }

@@ -4,6 +4,8 @@ import KMSAdmin
 import KMSChains
 import KMSFleet
 import KMSNginx
+import KMSRenewal
+import KMSServing
 import KMSSupport
 
 /// The test orders with which an adoption proves the renewal of its sites.
@@ -12,12 +14,12 @@ enum TestOrders {
     static var maxCount: Int { 10 }
 
     /// Tests the sites that this server will renew by itself. A failure undoes the adoption.
-    static func ofThisServer(_ items: [AdoptionPlan.Item], _ host: SiteHost, connect: @escaping Connect) throws {
+    static func ofThisServer(
+        _ items: [AdoptionPlan.Item], _ nginx: LocalNginx, _ host: MachineSettings, connect: @escaping Connect
+    ) throws {
         let renewed = items.filter { $0.site.renewal != nil }
         guard !renewed.isEmpty else { return }
-        var current = host
-        current.nginx = try host.nginx.reread()
-        let jobs = LocalJobs(current)
+        let jobs = LocalJobs(try nginx.reread(), host)
         // Each CA comes first once, so that all are tested.
         var servers: Set<String?> = []
         let byNovelty = Dictionary(grouping: renewed) { servers.insert($0.site.renewal?.server).inserted }
@@ -25,7 +27,7 @@ enum TestOrders {
         var failures: [(name: String, failure: CommandFailure)] = []
         let tests = chosen.map { item in
             Result {
-                var job = try jobs.job(for: Site(item.site, host.nginx), connect: connect)
+                var job = try jobs.job(for: InstalledSite(item.site, in: nginx.directory), connect: connect)
                 // After a failure, no `site` command would find the site.
                 job.selector = nil
                 // lego's own port, a hook or a DNS provider may serve only one order at a time.

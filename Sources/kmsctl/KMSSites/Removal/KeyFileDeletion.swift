@@ -6,6 +6,8 @@ import KMSChains
 import KMSFleet
 import KMSModel
 import KMSNginx
+import KMSServices
+import KMSServing
 import KMSSupport
 import OpenSSLCrypto
 
@@ -92,7 +94,7 @@ package final class KeyFileDeletion: SiteChange {
         if !users.gaps.isEmpty {
             caveats.append("The search for other users of the files could not cover \(Output.firstFew(users.gaps)).")
         }
-        let pending = try Inventory(nginx).services.compactMap(\.service).filter(\.isPending)
+        let pending = try nginx.services().compactMap(\.service).filter(\.isPending)
         var slots: [String: (session: SharedSession, backup: LastBackup?)] = [:]
         try Progress.each(candidates, "testing keys") { site, files in
             let slot = try slots[site.slot] ?? connect(session(site.slot))
@@ -203,12 +205,12 @@ package final class KeyFileDeletion: SiteChange {
         // The question may have waited for a long time.
         for index in items.indices where items[index].obstacles.isEmpty { try checkContent(&items[index]) }
         let kept: [String] = items.filter { !$0.obstacles.isEmpty }.flatMap(\.file.paths)
-        try Transaction.putBack(kept)
+        try FileTransaction.putBack(kept)
         // Several links can lead to one file.
         let needed: Set<String> = Set(kept)
         for index in items.indices where items[index].obstacles.isEmpty && needed.contains(items[index].file.target) {
             items[index].obstacles.append("It is kept under another name too.")
-            try Transaction.putBack(items[index].file.paths)
+            try FileTransaction.putBack(items[index].file.paths)
         }
         try Transaction.remove(items.filter(\.obstacles.isEmpty).flatMap(\.file.paths), from: nginx)
         let wasPlanned: Bool = report.sites.contains { $0.state == .planned }

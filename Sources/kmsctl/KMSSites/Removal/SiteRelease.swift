@@ -6,8 +6,12 @@ import KMSAdmin
 import KMSChains
 import KMSClient
 import KMSFleet
+import KMSHealth
 import KMSModel
 import KMSNginx
+import KMSRenewal
+import KMSServices
+import KMSServing
 import KMSSupport
 
 /// Takes sites out of kmsctl's care: `kmsctl nginx adopt --undo` and `kmsctl nginx remove`. Neither needs the KMS.
@@ -67,10 +71,11 @@ package final class SiteRelease: SiteChange {
         }
         editor = ConfigurationEditor(contents)
         let inventory = try Inventory(nginx, list)
-        let all = inventory.sitesInUse + inventory.services
+        let services = try nginx.services()
+        let all = inventory.sitesInUse + services
         let hasOthers = all.contains { $0.isManaged && !chosen.contains($0.entry?.name ?? "") }
         answersRenewer = (hasOthers || staysInGroup) && !challenge.installed.nameDirectories.isEmpty
-        try refuseServices(among: inventory.services)
+        try refuseServices(among: services)
         try restore(directives)
         removeChallenges(among: directives)
         removeModuleLine()
@@ -86,7 +91,7 @@ package final class SiteRelease: SiteChange {
         report.sites = sites.map { site in
             let files = ["Delete \(site.files.joined(separator: ", ")) in \(nginx.directory)."]
             let isReturning = named.contains(nginx.file(site.keyFile))
-            let restored = (site.edits.map(\.source).unique + site.disabledFiles).map { "Use \($0) again." }
+            let restored = (site.edits.map(\.source).unique + site.clientFiles).map { "Use \($0) again." }
             return .init(
                 site: Output.firstFew(site.hosts), state: .planned, key: site.key,
                 details: (purpose == .undo && isReturning ? restored : []) + files)
@@ -113,7 +118,7 @@ package final class SiteRelease: SiteChange {
     }
 
     /// Only a renewer's or a bought certificate reaches a service without NGINX's site.
-    private func refuseServices(among all: [Site]) throws {
+    private func refuseServices(among all: [InstalledSite]) throws {
         let needed = Set(sites.filter { purpose == .undo || $0.renewal != nil || $0.chainURL != nil }.map(\.name))
         guard let service = all.compactMap(\.service).first(where: { needed.contains($0.stem) }) else { return }
         throw CommandFailure(
@@ -126,19 +131,24 @@ package final class SiteRelease: SiteChange {
     /// What an undo ends beside the sites' own lines and files.
     private var consequences: [String] {
         guard purpose == .undo, !isEmpty else { return [] }
-        var notes: [String] = []
-        let unrenewed = sites.filter {
-            ($0.renewal != nil || $0.isRenewedByGroup || $0.hadEngineKey) && $0.disabledFiles.isEmpty
-        }
-        if !unrenewed.isEmpty {
-            let names = unrenewed.flatMap { $0.hosts.isEmpty ? [$0.name] : $0.hosts }
-            notes.append(
-                "Warning: this server gets no further certificates for \(Output.firstFew(names)).")
-        }
+        var notes = renewalWarnings
         if rest.sites.isEmpty, !hasOtherKeysInKMS, let file = ProviderFile.installed(in: nginx) {
             notes.append("Delete \(file.path).")
         }
         return notes
+    }
+
+    private var renewalWarnings: [String] {
+        let unrenewed = sites.filter {
+            ($0.renewal != nil || $0.isRenewedByGroup || $0.hadEngineKey) && $0.clientFiles.isEmpty
+        }
+        guard !unrenewed.isEmpty else { return [] }
+        let names = unrenewed.flatMap { $0.hosts.isEmpty ? [$0.name] : $0.hosts }
+        var warning = "Warning: this server gets no further certificates for \(Output.firstFew(names))."
+        if unrenewed.contains(where: { !$0.disabledFiles.isEmpty }) {
+            warning += " The former ACME client stays disabled, because its key files are deleted. Set it up again."
+        }
+        return [warning]
     }
 
     /// The files with the API key and the CA, if the undo deletes them.
@@ -154,7 +164,7 @@ package final class SiteRelease: SiteChange {
     }
 
     /// A joined site, or one that was set up by hand, has no key file to return to.
-    private func remainingNeed(among all: [Site]) -> CommandFailure? {
+    private func remainingNeed(among all: [InstalledSite]) -> CommandFailure? {
         let files = self.files
         let dependent = all.filter { site in
             if let source = site.source { return source.isInKMS == true && !files.contains(site.keyFile) }
@@ -203,7 +213,7 @@ package final class SiteRelease: SiteChange {
                 chain.fingerprint != entry.certificate
             else { return nil }
             return
-                "The last certificate of \(entry.name) is kept in \(try Site(entry, nginx).renewalState.keep(chain))."
+                "The last certificate of \(entry.name) is kept in \(try InstalledSite(entry, in: nginx.directory).renewalState.keep(chain))."
         }
     }
 
@@ -267,9 +277,7 @@ package final class SiteRelease: SiteChange {
                 throw failure
             }
             try handshakes.verify(nginx)
-            // A client would fail for a key file that is deleted.
-            let restored = sites.filter { $0.edits.allSatisfy(\.hasSource) }
-            for file in restored.flatMap(\.disabledFiles) where purpose == .undo {
+            for file in sites.flatMap(\.clientFiles) where purpose == .undo {
                 try transaction.move(file + OtherACMEClient.disabledSuffix, to: file)
             }
         }
@@ -314,13 +322,15 @@ package final class SiteRelease: SiteChange {
         let used =
             try Inventory(nginx.reread(), rest).sitesInUse.compactMap(\.key) + sites.filter(\.hadEngineKey).map(\.key)
         let keys = Set(sites.map(\.key)).subtracting(used)
-        SentReports.withdraw(of: nginx, connection) { keys.contains($0.key) && $0.service == nil }
+        let machine = try Machine(nginx, MachineSettings(connection))
+        machine.withdraw { keys.contains($0.key) && $0.service == nil }
+        try machine.state.save()
     }
 
     /// Returns the remaining sites. The list is last, so that an interrupted run can be repeated.
-    private func deleteFiles() throws -> [Site] {
+    private func deleteFiles() throws -> [InstalledSite] {
         let current = try nginx.reread()
-        let backups = sites.flatMap(\.files).map { Transaction.backup(of: nginx.file($0)) }
+        let backups = sites.flatMap(\.files).map { FileTransaction.backup(of: nginx.file($0)) }
         let own = files.sorted() + backups + (needsChallenge ? [] : [challenge.file])
         for file in own where KeyFileKind.isIrreplaceable(file) {
             throw CommandFailure(
@@ -329,17 +339,17 @@ package final class SiteRelease: SiteChange {
         }
         try Transaction.remove(own, from: current)
         let inventory = try Inventory(current, rest)
-        let all = inventory.sitesInUse + inventory.services
+        let machine = try Machine(current)
+        let all = inventory.sitesInUse + machine.installations.filter { $0.service != nil }
         let remaining = all.filter(\.isManaged)
         let needsTimer = remaining.contains { $0.hasCombinedFile || $0.entry?.usesTimer == true }
         if !needsTimer, !needsChallenge, !staysInGroup, nginx.isDefault, SyncTimer.isEnabled() {
             try SyncTimer.disable()
         }
-        var formerKeys = FormerKeys(current)
-        try formerKeys.keep(forSites: remaining)
-        var state = SyncState(current)
-        try state.save(remaining, current)
-        for site in sites where site.renewal != nil { try Site(site, nginx).renewalState.forget() }
+        try machine.forgetSites(besides: remaining)
+        for site in sites where site.renewal != nil {
+            try InstalledSite(site, in: nginx.directory).renewalState.forget()
+        }
         if !needsChallenge { for directory in challenge.directories.reversed() { rmdir(directory) } }
         let hasFollowers = remaining.contains { $0.isJoined || $0.service != nil }
         guard rest.sites.isEmpty, !staysInGroup, !hasFollowers else {
@@ -356,7 +366,7 @@ package final class SiteRelease: SiteChange {
     }
 
     /// Reverts the module's configuration, unless the operator has changed those lines or NGINX still has a key in the KMS.
-    private func disconnect(_ connection: SiteList.Connection, _ nginx: LocalNginx) throws {
+    private func disconnect(_ connection: ModuleSettings.Record, _ nginx: LocalNginx) throws {
         let configuration = nginx.configuration
         let isUsed = configuration.keys.contains { KeySource($0, in: configuration).isInKMS == true }
         guard !isUsed, let old = try? GivenFile(path: connection.file).bytes, old.starts(with: connection.text.utf8)
@@ -378,4 +388,9 @@ extension CommandFailure {
             .refused, "nothing was changed. " + hazards.joined(separator: " "),
             remedy: "To go on anyway, add \(option).")
     }
+}
+
+extension SiteList.Entry {
+    /// The files of its former ACME client that an undo enables. That client would fail for a key file that is deleted.
+    fileprivate var clientFiles: [String] { edits.allSatisfy(\.hasSource) ? disabledFiles : [] }
 }

@@ -4,6 +4,8 @@ import KMSAdmin
 import KMSChains
 import KMSModel
 import KMSNginx
+import KMSRenewal
+import KMSServing
 import KMSSupport
 
 /// Whether sites can return to their original files.
@@ -16,7 +18,7 @@ struct UndoCheck {
     }
 
     /// Refuses to return to a revoked certificate, and returns a warning for each key that has been replaced.
-    func checkCertificates(_ all: [Site], _ chosen: Set<String>) throws -> [String] {
+    func checkCertificates(_ all: [InstalledSite], _ chosen: Set<String>) throws -> [String] {
         var warnings: [String] = []
         for site in all {
             guard let entry = site.entry, chosen.contains(entry.name) else { continue }

@@ -5,7 +5,7 @@ import KMSAdmin
 import KMSChains
 import KMSFleet
 import KMSModel
-import KMSNginx
+import KMSServing
 import OpenSSLCrypto
 
 /// Makes a handshake for each stored site with each given server, for a KMS that has no reports.

@@ -4,6 +4,9 @@ import KMSChains
 import KMSFleet
 import KMSModel
 import KMSNginx
+import KMSRenewal
+import KMSServices
+import KMSServing
 
 /// A site's status as `kmsctl nginx status` prints it.
 package struct StatusRow: Encodable {

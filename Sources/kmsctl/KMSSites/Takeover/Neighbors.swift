@@ -3,6 +3,8 @@ import CommandSupport
 import KMSChains
 import KMSModel
 import KMSNginx
+import KMSServices
+import KMSServing
 import OpenSSLCrypto
 
 /// What else on this machine a takeover concerns: other certificates, programs that read a site's files, and jobs.
@@ -21,7 +23,7 @@ struct Neighbors {
     /// - Parameter adopted: those of the groups that this run adopts.
     init(_ nginx: LocalNginx, _ groups: [CertificateGroup], adopted: [CertificateGroup]) {
         self.nginx = nginx
-        planner = ServicePlanner(nginx)
+        planner = ServicePlanner(instance: nginx.isDefault ? nil : nginx.path.realPath, searchRoot: nginx.searchRoot)
         let directives = Set(groups.flatMap(\.members).flatMap { [$0.use.directive, $0.pair.certificate] })
         let files = directives.map { nginx.configuration.resolve($0.value) }
         let jobs = ScheduledJob.all(root: nginx.searchRoot)

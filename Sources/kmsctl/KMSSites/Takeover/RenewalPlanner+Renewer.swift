@@ -3,6 +3,8 @@ import CommandSupport
 import KMSAdmin
 import KMSChains
 import KMSFleet
+import KMSNginx
+import KMSRenewal
 import KMSSupport
 import OpenSSLCrypto
 

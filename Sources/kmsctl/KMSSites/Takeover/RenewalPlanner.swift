@@ -5,6 +5,9 @@ import KMSAdmin
 import KMSChains
 import KMSFleet
 import KMSNginx
+import KMSRenewal
+import KMSServices
+import KMSServing
 import OpenSSLCrypto
 
 /// What renews one certificate after its adoption, and what that replaces.
@@ -331,16 +334,5 @@ struct RenewalPlanner {
         plan.details += inherited.preferences.details
         plan.renewal?.inherited = inherited == SiteRenewal.Inherited() ? nil : inherited
         return losses
-    }
-}
-
-extension CertificateChain {
-    /// Whether a program probably replaces it. ACME CAs issue for at most 90 days, and some backdate a little.
-    var seemsToRenewAutomatically: Bool {
-        let isShortLived = validity.upperBound - validity.lowerBound <= 93 * 86_400
-        let isFromACME = ["Let's Encrypt", "ZeroSSL", "Google Trust Services", "Pebble"].contains {
-            issuerName.contains($0)
-        }
-        return !isSelfSigned && (isShortLived || isFromACME)
     }
 }

@@ -5,6 +5,7 @@ import KMSAdmin
 import KMSAgents
 import KMSChains
 import KMSNginx
+import KMSServing
 import KMSSites
 
 struct AgentDeploy: ParsableCommand {
@@ -68,6 +69,7 @@ struct AgentDeploy: ParsableCommand {
             key: key, store: ChainStore(file: store.chainFile), output: output, server: server,
             rules: try CertificateRules(), connect: { try options.connect(for: .module) })
         deployment.allowsDowngrade = downgrade.allowDowngrade
+        deployment.isReplacedHere = InstalledSite.hasReplaced
         do {
             try report.run(metrics: "kms_deploy", key: key, asJSON: options.json, chain: { deployment.served }) {
                 let outcome = try deployment.run()

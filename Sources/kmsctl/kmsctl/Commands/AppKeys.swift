@@ -38,8 +38,9 @@ extension AppCommand {
 
                       kmsctl app reset-key NAME --keep-old 1h --output NAME.api-key
 
-                    Then move that file to /etc/kms-pkcs11/api-key on the web server, and reload NGINX. Without our \
-                    `load_module` line, NGINX 1.27.4 and later read it only with `ssl_object_cache_inheritable off;`.
+                    Then replace the file that api_key names on the web server, /etc/kms-pkcs11/api-key after an adoption, and \
+                    reload NGINX. If the key is in the settings themselves, use --settings instead of --output, and restart NGINX. \
+                    `kmsctl status` there fails until each server has the new key.
                     """)
         }
 

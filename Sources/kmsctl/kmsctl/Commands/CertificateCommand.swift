@@ -4,6 +4,7 @@ import FortanixAPI
 import KMSAdmin
 import KMSChains
 import KMSModel
+import KMSServing
 import KMSSites
 import KMSSupport
 import OpenSSLCrypto

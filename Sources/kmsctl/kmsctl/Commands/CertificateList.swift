@@ -3,7 +3,6 @@ import ArgumentParser
 import CommandSupport
 import KMSAdmin
 import KMSChains
-import KMSSites
 
 struct CertificateList: ParsableCommand {
     static var configuration: CommandConfiguration {

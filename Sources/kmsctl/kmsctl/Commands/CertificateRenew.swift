@@ -4,7 +4,8 @@ import CommandSupport
 import KMSAdmin
 import KMSChains
 import KMSClient
-import KMSSites
+import KMSRenewal
+import KMSServing
 import KMSSupport
 
 struct CertificateRenew: ParsableCommand {

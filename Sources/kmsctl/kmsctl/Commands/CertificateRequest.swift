@@ -4,7 +4,7 @@ import CommandSupport
 import KMSAdmin
 import KMSChains
 import KMSFleet
-import KMSSites
+import KMSRenewal
 import OpenSSLCrypto
 
 struct CertificateRequest: ParsableCommand {

@@ -3,7 +3,8 @@ import ArgumentParser
 import CommandSupport
 import KMSAdmin
 import KMSChains
-import KMSSites
+import KMSRenewal
+import KMSServing
 import KMSSupport
 import OpenSSLCrypto
 

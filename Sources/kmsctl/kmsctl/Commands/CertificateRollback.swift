@@ -4,7 +4,6 @@ import CommandSupport
 import FortanixAPI
 import KMSAdmin
 import KMSChains
-import KMSSites
 
 struct CertificateRollback: ParsableCommand {
     static var configuration: CommandConfiguration {

@@ -2,6 +2,8 @@
 import ArgumentParser
 import CommandSupport
 import KMSAdmin
+import KMSNginx
+import KMSServing
 import KMSSites
 import KMSTransport
 
@@ -137,8 +139,11 @@ struct NginxAdopt: ParsableCommand {
             }
         }
         try change.run(asJSON: options.json, first: { try LineRepair($0, options: settings) }) { nginx in
-            let access = try server.map { try ServerAccess($0, for: nginx, options) } ?? ServerAccess(options)
-            return try Adoption(SiteHost(nginx, nil), access, options: settings)
+            let access =
+                try server.map { try ServerAccess($0, after: SiteList(nginx).connection, options) }
+                ?? ServerAccess(options)
+            settings.allowsSkips = change.allowSkipped
+            return try Adoption(nginx, MachineSettings(nil), access, options: settings)
         }
     }
 }

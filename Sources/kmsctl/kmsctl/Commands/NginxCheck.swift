@@ -3,7 +3,7 @@ import ArgumentParser
 import CommandSupport
 import KMSFleet
 import KMSNginx
-import KMSSites
+import KMSServing
 
 struct NginxCheck: ParsableCommand {
     static var configuration: CommandConfiguration {
@@ -20,11 +20,10 @@ struct NginxCheck: ParsableCommand {
     var json: Bool = false
 
     func run() throws {
-        let local = try LocalNginx(path: nginx.nginxConf)
-        let observer = try Observer(SiteHost(local, nil))
-        let chosen = try observer.inventory.sites.filter(\.usesKMS).named(
-            sites.names, what: "site with a key in the KMS")
-        let statuses = chosen.map { observer.status(of: $0, .full) }
+        let survey = try nginx.survey(nil, .signature) {
+            try $0.filter(\.usesKMS).named(sites.names, what: "site with a key in the KMS")
+        }
+        let statuses = survey.statuses
         let isUp = anySite && statuses.contains(where: \.observation.hasSigned)
         let byFailure = Dictionary(grouping: statuses) { status in
             !isUp && status.findings.contains { $0.level == .failure && [.serving, .restart].contains($0.question) }
@@ -34,6 +33,7 @@ struct NginxCheck: ParsableCommand {
         for problem in SiteProblem.all(in: byFailure[false] ?? []) { Output.note(problem.failure.message) }
         try SiteProblem.all(in: byFailure[true] ?? []).fail(asJSON: json)
         guard signed.isEmpty else { return }
+        let local = try survey.observer.machine.nginx.nginx
         throw CommandFailure(
             .input, "\(local.path) has no site with a key in the KMS that a local handshake can select",
             remedy: "Check --nginx-conf. A site needs `listen … ssl`, and a certificate path without variables.")

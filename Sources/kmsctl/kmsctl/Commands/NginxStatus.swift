@@ -3,7 +3,7 @@ import ArgumentParser
 import CommandSupport
 import KMSAdmin
 import KMSFleet
-import KMSNginx
+import KMSServing
 import KMSSites
 
 struct NginxStatus: ParsableCommand {
@@ -22,10 +22,10 @@ struct NginxStatus: ParsableCommand {
     private static var surveyMilliseconds: Int { 1_000 }
 
     func run() throws {
-        let observer = try Observer(SiteHost(LocalNginx(path: nginx.nginxConf), options))
-        observer.timers = Timers()
-        let chosen = try sites.inSlot(of: options, observer.inventory.sites.named(sites.names, what: "TLS site"))
-        let survey = observer.survey(chosen, milliseconds: sites.names.isEmpty ? Self.surveyMilliseconds : nil)
+        let depth: Survey.Depth = sites.names.isEmpty ? .sample(milliseconds: Self.surveyMilliseconds) : .everySite
+        let survey = try nginx.survey(options, depth) {
+            try sites.inSlot(of: options, $0.named(sites.names, what: "TLS site"))
+        }
         let rows = StatusRow.all(survey.statuses)
         try Output.show(rows, asJSON: options.json) { text(rows, survey.statuses) }
         if survey.quickOnly > 0 {

@@ -4,6 +4,8 @@ import CommandSupport
 import KMSAdmin
 import KMSFleet
 import KMSNginx
+import KMSRenewal
+import KMSServing
 import KMSSites
 
 struct NginxSync: ParsableCommand {
@@ -59,44 +61,34 @@ struct NginxSync: ParsableCommand {
         settings.checksAll = !sites.names.isEmpty
         settings.coversGroup = options.slot == nil
         settings.metricsFile = report.metricsFile
-        let local = try reporting(.startFails) { try machine() }
-        try local.whileLocked { nginx in
+        let machine = try Machine.local(nginx.nginxConf, options)
+        try machine.whileLocked {
+            // Without any server, this says what is missing.
+            if machine.isEmpty { _ = try LocalNginx(path: nil) }
             CAUpdate.updateModule(isDryRun: dryRun)
-            let observer = try reporting(.runFailed) { try Observer(SiteHost(nginx, options)) }
-            if !dryRun { SiteUpgrade.run(observer) }
-            let chosen = try sites.inSlot(of: options, observer.inventory.syncedSites(named: sites.names))
-            let sync = SiteSync(observer, options: settings)
-            if dryRun {
-                try SyncReport.show(plan: sync.plan(chosen), files: sync.plannedFiles(), asJSON: options.json)
-            } else {
-                let outcomes = try reporting(.runFailed) { try sync.run(chosen) }
-                if options.json { try SyncReport.show(configured: sync.configuredFiles) }
-                try SyncReport.show(outcomes, asJSON: options.json)
-                try SyncReport.fail(outcomes, includesNeeds: true, asJSON: options.json)
-                if let failure = sync.failure { throw failure }
+            if !dryRun { SiteUpgrade.run(on: machine) }
+            let chosen = try sites.inSlot(of: options, machine.syncedSites(named: sites.names))
+            let sync = SiteSync(machine, options: settings)
+            let result = Result { try dryRun ? showPlan(of: sync, for: chosen) : run(sync, for: chosen) }
+            guard let failure = sync.failure else { return try result.get() }
+            // A site's failure can be the effect of the run's, but not of another server that cannot be read.
+            if case .failure(let error) = result {
+                if !machine.unreadable.isEmpty { Output.report(failure, asJSON: options.json) }
+                throw error
             }
+            throw failure
         }
     }
 
-    private func machine() throws -> LocalNginx {
-        guard nginx.nginxConf == nil else { return try LocalNginx(path: nginx.nginxConf) }
-        do {
-            return try LocalNginx.ifServing() ?? LocalNginx(path: nil)
-        } catch {
-            if !dryRun { LocalSync.runServicesAlone(options) }
-            throw error
-        }
+    private func showPlan(of sync: SiteSync, for sites: [InstalledSite]) throws {
+        try SyncReport.show(plan: sync.plan(sites), files: sync.plannedFiles(), asJSON: options.json)
     }
 
-    /// Tells the KMS of an error that ends a run of all sites before its report.
-    private func reporting<Value>(_ kind: FindingKind, _ body: () throws -> Value) throws -> Value {
-        do {
-            return try body()
-        } catch {
-            if !dryRun, sites.names.isEmpty, options.slot == nil {
-                SentReports.resend(with: Finding(kind, error), nginxConfiguration: nginx.nginxConf, options)
-            }
-            throw error
-        }
+    private func run(_ sync: SiteSync, for sites: [InstalledSite]) throws {
+        let outcomes = try sync.run(sites)
+        if options.json { try SyncReport.show(configured: sync.configuredFiles) }
+        try SyncReport.show(outcomes, asJSON: options.json)
+        try SyncReport.fail(outcomes, includesNeeds: true, asJSON: options.json)
     }
+
 }

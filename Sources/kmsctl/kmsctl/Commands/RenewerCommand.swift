@@ -5,6 +5,9 @@ import KMSAdmin
 import KMSChains
 import KMSClient
 import KMSFleet
+import KMSHealth
+import KMSRenewal
+import KMSServing
 import KMSSites
 import KMSSupport
 

@@ -5,7 +5,8 @@ import KMSAdmin
 import KMSChains
 import KMSFleet
 import KMSModel
-import KMSSites
+import KMSRenewal
+import KMSServing
 import OpenSSLCrypto
 
 struct RenewerRunCommand: ParsableCommand {

@@ -4,6 +4,8 @@ import CommandSupport
 import KMSAdmin
 import KMSFleet
 import KMSNginx
+import KMSServices
+import KMSServing
 import KMSSites
 
 struct ServiceCommand: ParsableCommand {
@@ -97,9 +99,9 @@ struct ServiceCommand: ParsableCommand {
         @OptionGroup var options: ConnectionOptions
 
         func run() throws {
-            let observer = try Observer(SiteHost(nginx.orAbsent(), options))
-            observer.timers = Timers()
-            let statuses = observer.survey(observer.inventory.services, milliseconds: nil).statuses
+            let programs = Survey.Scope(servers: { $0 != NginxServer.name })
+            let survey = try Survey(.local(nginx.nginxConf, options), of: programs, .everySite)
+            let statuses = survey.statuses
             let rows = StatusRow.all(statuses)
             try Output.show(rows, asJSON: options.json) {
                 var table = Table("PROGRAM", "SITE", "ADDRESS", "KEY", "EXPIRES", "STATE")
@@ -110,7 +112,7 @@ struct ServiceCommand: ParsableCommand {
                 }
                 return table.text(empty: "This machine has no service.") + SiteProblem.all(in: statuses).text
             }
-            if let damage = observer.inventory.damagedServices.first { throw damage }
+            if let damage = survey.unreadable.first?.cause { throw damage }
             if let problem = statuses.first(where: { $0.severity == .failure })?.problem {
                 throw ExitCode(problem.code.exit.command.status)
             }
@@ -135,8 +137,8 @@ struct ServiceCommand: ParsableCommand {
             let removed = try ServiceCommand.changing(nginx, options) {
                 try $0.remove(program: program, site: site, isForced: force)
             }
-            try Output.show(["sites": removed.map(\.host)], changed: true, asJSON: options.json) {
-                removed.map { "\($0.program) no longer follows \($0.host)." }.printableText
+            try Output.show(["sites": removed], changed: true, asJSON: options.json) {
+                removed.map { "\(ServiceRequest(program: program).program) no longer follows \($0)." }.printableText
             }
         }
     }
@@ -147,14 +149,9 @@ struct ServiceCommand: ParsableCommand {
         throws -> Value
     {
         Interruption.explain("interrupted; no program's configuration was changed. Repeat the command.")
-        return try nginx.orAbsent().whileLocked { try body(ServiceChange($0, options)) }
+        let machine = try Machine.local(nginx.nginxConf, options)
+        return try machine.whileLocked { try body(ServiceChange(machine, options)) }
     }
 }
 
 extension StartTLS: ExpressibleByArgument {}
-
-extension NginxOption {
-    fileprivate func orAbsent() throws -> LocalNginx {
-        try nginxConf.map { try LocalNginx(path: $0) } ?? LocalNginx.ifReadable() ?? .absent
-    }
-}

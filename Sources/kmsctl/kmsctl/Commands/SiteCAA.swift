@@ -2,7 +2,7 @@
 import ArgumentParser
 import CommandSupport
 import KMSAdmin
-import KMSSites
+import KMSRenewal
 import KMSSupport
 
 struct SiteCAA: ParsableCommand {

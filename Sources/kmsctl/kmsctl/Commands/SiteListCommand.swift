@@ -4,7 +4,8 @@ import CommandSupport
 import KMSAdmin
 import KMSFleet
 import KMSModel
-import KMSNginx
+import KMSRenewal
+import KMSServing
 import KMSSites
 
 struct SiteListCommand: ParsableCommand {

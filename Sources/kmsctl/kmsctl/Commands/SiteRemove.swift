@@ -6,6 +6,7 @@ import KMSAdmin
 import KMSBackend
 import KMSChains
 import KMSFleet
+import KMSServing
 import KMSSites
 import KMSSupport
 

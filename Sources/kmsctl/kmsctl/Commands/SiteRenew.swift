@@ -5,6 +5,7 @@ import KMSAdmin
 import KMSChains
 import KMSFleet
 import KMSNginx
+import KMSRenewal
 import KMSSites
 import KMSSupport
 import OpenSSLCrypto

@@ -6,6 +6,7 @@ import KMSChains
 import KMSClient
 import KMSFleet
 import KMSModel
+import KMSRenewal
 import KMSSites
 import KMSSupport
 import OpenSSLCrypto

@@ -3,6 +3,7 @@ import ArgumentParser
 import CommandSupport
 import KMSAdmin
 import KMSFleet
+import KMSHealth
 import KMSSites
 
 struct StatusCommand: ParsableCommand {

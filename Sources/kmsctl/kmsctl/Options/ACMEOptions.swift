@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import ArgumentParser
 import CommandSupport
-import KMSSites
+import KMSRenewal
 import KMSSupport
 
 struct StateOption: ParsableArguments {

@@ -6,6 +6,8 @@ import KMSAdmin
 import KMSChains
 import KMSFleet
 import KMSNginx
+import KMSRenewal
+import KMSServing
 import KMSSites
 import KMSSupport
 
@@ -34,7 +36,7 @@ struct CertificateSiteOption: ParsableArguments {
 struct CertificateSubject {
     private enum Place {
         /// A site of this machine.
-        case local(Site, LocalNginx)
+        case local(InstalledSite, LocalNginx)
         /// A site in the KMS that this machine's NGINX does not have.
         case stored(StoredSite, FleetAccess)
         /// Only a key is named.
@@ -51,7 +53,7 @@ struct CertificateSubject {
     /// This machine's renewer, if it renews the site.
     private(set) var renewer: Renewer?
 
-    var site: Site? {
+    var site: InstalledSite? {
         if case .local(let site, _) = place { site } else { nil }
     }
 
@@ -112,7 +114,7 @@ struct CertificateSubject {
         let found = try Self.all(
             for: effect, key: key, choice, chainFile: chainFile, state: state, options, needsCA: needsCA, isKey: isKey)
         guard found.count == 1, let subject = found.first else {
-            throw NameLookup.ambiguity(of: choice.site ?? key ?? "", among: found.map { $0.site?.name ?? $0.key })
+            throw CommandFailure.ambiguity(of: choice.site ?? key ?? "", among: found.map { $0.site?.name ?? $0.key })
         }
         self = subject
     }
@@ -191,7 +193,7 @@ struct CertificateSubject {
             return try renewer.job(forKey: key, store.current(key, renewer.session.get()), orders: orders)
         }
         guard case .local(let site, let nginx) = place, site.isRenewedBySync else { return nil }
-        return try LocalJobs(SiteHost(nginx, nil)).job(for: site) { try connect(.change) }
+        return try LocalJobs(nginx, MachineSettings(nil)).job(for: site) { try connect(.change) }
     }
 
     /// The job with lego's options from the command line.
@@ -239,7 +241,7 @@ struct CertificateSubject {
 
     // MARK: Chains
 
-    private static func adoptedSite(key: String?, chainFile: String?, in nginx: LocalNginx) -> Site? {
+    private static func adoptedSite(key: String?, chainFile: String?, in nginx: LocalNginx) -> InstalledSite? {
         let sites = ((try? Inventory(nginx).sites) ?? []).filter { site in
             let hasFile = chainFile.map { [site.certificateFile, site.store?.chainFile].contains($0.realPath) } ?? true
             return site.isRenewedBySync && site.key == key && hasFile
@@ -322,10 +324,9 @@ struct CertificateSubject {
         if options.identityFacts(for: .keys(.read)).slot == .administrator { module.slot = nil }
         var settings = SiteSync.Options.deployment
         settings.renewal.allowsDowngrade = allowsDowngrade
-        let outcomes = try nginx.whileLocked { nginx in
-            let observer = try Observer(SiteHost(nginx, module))
-            return try SiteSync(observer, options: settings).run(
-                observer.inventory.sites.filter { $0.name == site.name })
+        let machine = try Machine(nginx, MachineSettings(module))
+        let outcomes = try machine.whileLocked {
+            try SiteSync(machine, options: settings).run(machine.nginx.installations.filter { $0.name == site.name })
         }
         // The command has printed its one JSON value.
         if !options.json { try SyncReport.show(outcomes, asJSON: false) }

@@ -5,12 +5,23 @@ import Glibc
 import KMSAdmin
 import KMSClient
 import KMSNginx
+import KMSServing
 import KMSSites
 import KMSSupport
 
 struct NginxOption: ParsableArguments {
     @Option(help: ArgumentHelp("NGINX's main configuration file. Default: NGINX's own.", valueName: "file"))
     var nginxConf: String?
+
+    /// The survey of NGINX alone. It fails if NGINX is missing or cannot be read.
+    func survey(
+        _ connection: ConnectionOptions?, _ depth: Survey.Depth,
+        of sites: @escaping ([InstalledSite]) throws -> [InstalledSite]
+    ) throws -> Survey {
+        let machine = try Machine(LocalNginx(path: nginxConf), MachineSettings(connection))
+        _ = try machine.nginx
+        return try Survey(machine, of: Survey.Scope(servers: { $0 == NginxServer.name }, sites: sites), depth)
+    }
 }
 
 struct SiteOption: ParsableArguments {
@@ -20,7 +31,7 @@ struct SiteOption: ParsableArguments {
     var names: [String] = []
 
     /// The sites of --slot. It is an error if that leaves none, or leaves out a named one.
-    func inSlot(of options: ConnectionOptions, _ sites: [Site]) throws -> [Site] {
+    func inSlot(of options: ConnectionOptions, _ sites: [InstalledSite]) throws -> [InstalledSite] {
         guard let label = options.slot else { return sites }
         _ = try options.target(for: .module)
         let first = try? options.asModule(slot: nil).target(for: .module).slot.label

@@ -2,7 +2,7 @@
 import CommandSupport
 import KMSAdmin
 import KMSChains
-import KMSSites
+import KMSRenewal
 import OpenSSLCrypto
 
 /// Runs a job for `cert renew` or `site renew`, prints the result, and deploys it on this machine.

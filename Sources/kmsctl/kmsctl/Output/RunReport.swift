@@ -3,7 +3,7 @@ import ArgumentParser
 import CommandSupport
 import KMSChains
 import KMSModel
-import KMSSites
+import KMSServing
 
 /// Reports the result of a timer's command as a log line and as metrics.
 struct RunReport: ParsableArguments {

@@ -50,11 +50,9 @@ struct ServerAdvice {
                 renewerSetup,
             ]
         }
-        // The adoptions of earlier releases stored no chains, so any server may be renewing.
-        guard let first = renewing.first ?? (group.renewer == nil ? group.servers.first : nil) else { return lines }
-        let who: String = renewing.isEmpty ? "each server that renews by itself" : Output.firstFew(renewing)
+        guard let first = renewing.first else { return lines }
         return lines + [
-            "Hand over the sites of \(who) to the renewer, with the second command on that server:",
+            "Hand over the sites of \(Output.firstFew(renewing)) to the renewer, with the second command on that server:",
             "  kmsctl server add \(first.shellWord)",
             "  kmsctl nginx adopt \((first + ".kms").shellWord)",
         ]

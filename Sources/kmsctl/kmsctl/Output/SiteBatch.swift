@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import KMSServing
 
 /// Takes a step for several sites, and keeps their failures for the command's end.
 struct SiteBatch {
@@ -10,7 +11,9 @@ struct SiteBatch {
     init(namesSites: Bool) { self.namesSites = namesSites }
 
     /// The results of those for which the step succeeds.
-    mutating func map<Site, Value>(_ sites: [Site], _ title: (Site) -> String, _ step: (Site) throws -> Value)
+    mutating func map<InstalledSite, Value>(
+        _ sites: [InstalledSite], _ title: (InstalledSite) -> String, _ step: (InstalledSite) throws -> Value
+    )
         -> [Value]
     {
         sites.compactMap { site in

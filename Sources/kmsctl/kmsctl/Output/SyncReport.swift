@@ -3,7 +3,7 @@ import CommandSupport
 import KMSChains
 import KMSFleet
 import KMSModel
-import KMSSites
+import KMSServing
 
 /// The output of a sync.
 enum SyncReport {

@@ -65,6 +65,9 @@ def test_imports_and_includes_only_point_down():
 def test_imports_follow_the_arrows():
     against = {target: imports(target) & set(DEPENDENCIES) - below(target) for target in DEPENDENCIES}
     assert {target: names for target, names in against.items() if names} == {}
+    kinds = {"KMSNginx", "KMSServices"}
+    assert (below("KMSServing") | below("KMSNginx") | below("KMSServices")) & kinds == set()
+    assert "KMSServing" not in below("KMSRenewal")
     server = {"Hummingbird", "HummingbirdCore", "NIOHTTP1", "NIOSSL"}
     assert imports("KMSServer") >= server
     assert (imports("KMSStore") | imports("KMSMaintenance")) & server == set()

@@ -114,3 +114,16 @@ def test_only_a_successful_run_with_a_writable_file_removes_the_credentials(web)
     link.symlink_to(web.file)
     web.adopt(link)
     assert signing not in web.file.read_text() and web.file.stat().st_mode & 0o777 == 0o600
+
+
+def test_the_file_stays_usable_while_a_site_is_skipped(web):
+    web.add_site()
+    web.add_site("other.test")
+    web.start()
+    file = web.enroll()
+    # kmsctl cannot edit a file with a second name.
+    link = web.folder / "second-name"
+    link.hardlink_to(web.root / "sites/other.test")
+    assert "can still import the skipped keys" in web.adopt(file, code=1)
+    link.unlink()
+    assert "can no longer import keys" in web.adopt(file) and web.uses_kms("other.test")

@@ -7,6 +7,7 @@ import time
 import tomllib
 
 import pytest
+from reported_fleet import failed_run
 from server_group import TOKEN, ServerGroup
 from transit_admin import TransitAdmin
 
@@ -190,9 +191,9 @@ def test_reports_are_outside_input(group, admin, web, tmp_path):
         return json.dumps({"time": int(time.time()) - age, "report": content})
 
     for text, shown in (
-        (report(problem="a\x1b[2Jb\nc"), "a [2Jb c"),
+        (report(findings=[failed_run("a\x1b[2Jb\nc")]), "a [2Jb c"),
         (report(age=-(2**62)), "its clock is ahead"),
-        *((text, "is invalid") for text in (7, "[" * 99_999, report(role="renewer"), report(problem="x" * 257))),
+        *((text, "is invalid") for text in (7, "[" * 99_999, report(role="renewer"), report(version="x" * 257))),
     ):
         assert node.send("PUT", f"{own}/other", {"report": text}, token)[0] == 204
         assert shown in admin("site", "list", code=2) and shown in admin("status", code=2)
@@ -220,8 +221,8 @@ def test_the_roles_of_a_release_without_reports(group, admin, web):
         node.ask("PUT", path, {"policy": released(node.ask("GET", path)["data"]["policy"])})
     current, admin.token = admin.token, node.token_for(released(admin.policy))
     wait_until(lambda: admin.node.send("GET", "sys/mounts", token=admin.token)[0] == 200, "the token at the standby")
-    assert "are off" in admin("server", "add", f"{web.name}-new", "--group", group.name)
-    admin("server", "remove", f"{web.name}-new", "--yes")
+    refusal = admin("server", "add", f"{web.name}-new", "--group", group.name, code=1)
+    assert "cannot set up the reports" in refusal and f"{web.name}-new" not in admin("server", "list")
     assert web("sync") == "" and "--connect" in admin("site", "list")
     group.renew()
 
@@ -541,9 +542,9 @@ def test_an_election_is_no_failure_but_a_node_that_stays_dead_is(group, admin, c
         assert web("sync") == ""
         run(*web.command("sync"), env=web.env | {"BAO_ADDR": dead.url})
         assert re.search(f"failover +warning .*{dead.url}", group.admin("status", group.state))
-        file = web.root / "nginx.pid.kms-run"
+        file = web.root / "nginx.pid.kms-sync"
         record = json.loads(file.read_text())
-        record["outageStarts"][dead.url] -= 6 * 3600 + 1
+        record["run"]["outageStarts"][dead.url] -= 6 * 3600 + 1
         file.write_text(json.dumps(record))
         web("sync")
         assert re.search(f"failover +failure .*{dead.url}", group.admin("status", group.state, code=2))

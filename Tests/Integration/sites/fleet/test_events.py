@@ -112,7 +112,7 @@ def test_an_address_on_which_only_another_block_listens(group, address):
     web.nginx.start()
     own = server_status(web, 0)
     assert f"{HOST}: clients of {address}:{web.port} get another site's certificate" in own
-    web.nginx.configuration.with_name("nginx.pid.kms-run").unlink()
+    web.nginx.configuration.with_name("nginx.pid.kms-sync").unlink()
     web("sync")
     assert "get another site's certificate" in group.renewer("status")
     line = re.search(r"Add `(listen .*;)`", own)[1]
@@ -290,7 +290,7 @@ def test_a_chain_of_an_untrusted_root(group, pebble, tmp_path):
 def test_a_replaced_api_key(group):
     web, new = group.web, group.folder / "new-key"
     group.admin("app", "reset-key", web.name, "--keep-old=1h", "--output", new)
-    assert "Install the new API key" in assert_noticed(group, "credential expires")
+    assert "Write the new API key to" in assert_noticed(group, "credential expires")
     new.replace(web.settings.with_name("api-key"))
     web.nginx.reload()
     assert_healthy(group)

@@ -26,6 +26,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
 # An adopted site, one of `site add`, and one with an engine URI.
 WWW, SHOP, OWN = "www.example.com", "shop.example.com", "own.example.com"
+# The second name of SHOP.
+STORE = "store.example.com"
 SENDMAIL = "#!/bin/sh\ncat >>/root/mail\n"
 ENGINE_SITE = f"""server {{ listen 443 ssl; server_name {OWN};
     ssl_certificate /etc/nginx/own.crt; ssl_certificate_key engine:pkcs11:label_own; }}
@@ -39,6 +41,8 @@ NO_CIPHER = "ssl_protocols TLSv1.2; ssl_ciphers PSK-AES128-GCM-SHA256;"
 LATE = "[Timer]\nOnActiveSec=\nOnActiveSec=1d\n"
 SYNC = "nginx sync"
 ALL = ("status", "doctor", "nginx status", "nginx check", SYNC)
+# `nginx check` makes only one handshake for each certificate.
+SURVEYS = ("status", "doctor", "nginx status", SYNC)
 
 
 @dataclass
@@ -49,6 +53,8 @@ class Outage:
     site: str = SHOP
     port: int = 443
     commands: tuple = ALL
+    # The TLS version of the clients that fail.
+    version: str = "1.3"
     # A server that cannot log in cannot report, so it mails by itself.
     is_reported: bool = True
 
@@ -85,7 +91,19 @@ OUTAGES = {
         + f"; sed -i /ssl_protocols/d nginx.conf; echo '{NO_CIPHER}' >conf.d/new.conf{RELOAD}"
     ),
     "no cipher on a second port": Outage(
-        edit("second", "listen 444 ssl;", f"& {NO_CIPHER}"), port=444, commands=("status", "doctor")
+        edit("second", "listen 444 ssl;", f"& {NO_CIPHER}"), port=444, commands=SURVEYS
+    ),
+    "no cipher for TLS 1.2": Outage(
+        "sed -i 's/^ssl_ciphers.*/ssl_ciphers ECDHE-RSA-AES128-GCM-SHA256;/' ../letsencrypt/options-ssl-nginx.conf"
+        + f"; echo 'ssl_ciphers ECDHE-RSA-AES128-GCM-SHA256;' >conf.d/new.conf{RELOAD}",
+        commands=SURVEYS,
+        version="1.2",
+    ),
+    "an earlier block with the second name": Outage(
+        f"echo 'server {{ listen 443 ssl; server_name {STORE}; ssl_certificate api.crt;"
+        + f" ssl_certificate_key api.key; }}' >conf.d/a.conf{RELOAD}",
+        site=STORE,
+        commands=SURVEYS,
     ),
     "a deleted block": Outage("rm conf.d/shop.conf conf.d/second.conf" + RELOAD),
     "a deleted block of an adopted site": Outage("rm conf.d/site.conf" + RELOAD, site=WWW),
@@ -149,8 +167,9 @@ def center(request, binaries, tmp_path_factory):
         center.hand_over(web)
         web.shell("kmsctl nginx adopt web1.kms --yes")
         with center.syncing():
-            kms.shell(f"kmsctl site add {SHOP}")
+            kms.shell(f"kmsctl site add {SHOP} {STORE}")
         web.machine.write("/etc/nginx/conf.d/shop.conf", code_block("nginx.md", "ssl_certificate_key"))
+        web.shell(f"sed -i 's/server_name {SHOP}/& {STORE}/' /etc/nginx/conf.d/shop.conf")
         web.machine.write("/etc/nginx/conf.d/second.conf", SECOND_PORT)
         add_engine_site(center)
         web.shell(f"kmsctl nginx sync; systemctl restart nginx; kmsctl nginx sync; tar -C / -cf saved.tar {SAVED}")
@@ -176,8 +195,8 @@ def mail(machine) -> str:
     return machine.machine.read("/root/mail")
 
 
-def works(center, name: str, port: int = 443) -> bool:
-    client = both_versions(center.pebble.root)[1]
+def works(center, name: str, port: int = 443, version: str = "1.3") -> bool:
+    client = both_versions(center.pebble.root)[version == "1.3"]
     client.load_verify_locations(cadata=center.ca.pem.decode())
     try:
         with network(center.web), connect(port, client, name) as connection:
@@ -209,11 +228,11 @@ def healthy(center):
 @pytest.mark.parametrize("name", OUTAGES)
 def test_an_outage(healthy, name):
     kms, web, outage = healthy.kms, healthy.web, OUTAGES[name]
-    assert works(healthy, outage.site, outage.port) and mail(kms) == ""
+    assert works(healthy, outage.site, outage.port, outage.version) and mail(kms) == ""
     try:
         kms.shell(outage.kms)
         web.shell(outage.web, "/etc/nginx")
-        wait_until(lambda: not works(healthy, outage.site, outage.port), "the outage")
+        wait_until(lambda: not works(healthy, outage.site, outage.port, outage.version), "the outage")
         fire(web, "kms-nginx-sync")
         text = mail(kms if outage.is_reported else web)
         assert re.search(r"(?m)^To: root\nSubject: .* action needed: Sites (are|may be|are probably) down", text)
@@ -222,6 +241,43 @@ def test_an_outage(healthy, name):
         assert [command for command in commands if not fails(web, command)] == []
     finally:
         kms.shell(outage.undo)
+
+
+HARMLESS = {
+    "TLS 1.2 is turned off": "sed -i 's/ssl_protocols.*;/ssl_protocols TLSv1.3;/' "
+    + f" nginx.conf ../letsencrypt/options-ssl-nginx.conf{RELOAD}",
+    "a restart during the sync": "systemctl stop nginx"
+    + "; systemd-run --on-active=2 --timer-property=AccuracySec=1ms systemctl start nginx",
+    # It takes longer than sync waits for a stopped server.
+    "a slow start at a boot": "systemctl stop nginx; rm /run/nginx*; mkdir -p /run/systemd/system/nginx.service.d"
+    + "; printf '[Service]\\nExecStartPre=/bin/sleep 9\\n' >/run/systemd/system/nginx.service.d/slow.conf"
+    + "; systemctl daemon-reload; systemctl start --no-block nginx",
+}
+
+
+@pytest.mark.parametrize("name", HARMLESS)
+def test_a_harmless_event(healthy, name):
+    web = healthy.web
+    try:
+        web.shell(HARMLESS[name], "/etc/nginx")
+        assert not fails(web, SYNC) and mail(healthy.kms) == mail(web) == ""
+    finally:
+        web.shell("rm -rf /run/systemd/system/nginx.service.d; systemctl daemon-reload")
+
+
+@pytest.mark.parametrize("center", ["kmsd"], indirect=True)
+def test_systemd_retries_only_a_start_that_lacks_the_kms(healthy):
+    kms, web = healthy.kms, healthy.web
+    kms.shell("systemctl stop kmsd")
+    try:
+        web.shell("systemctl restart nginx || :; sleep 100; ! systemctl is-failed nginx")
+    finally:
+        kms.shell("systemctl start kmsd")
+    wait_until(lambda: works(healthy, OWN), "NGINX's start")
+    web.shell(
+        TYPO + RESTART + "; for _ in $(seq 90); do systemctl is-failed nginx && exit; sleep 1; done; false",
+        "/etc/nginx",
+    )
 
 
 def test_a_typo_has_its_grace_while_nginx_serves(healthy):

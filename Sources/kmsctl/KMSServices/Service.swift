@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import FoundationEssentials
+import Glibc
+import KMSAdmin
+import KMSServing
+import KMSSupport
+
+/// A program other than NGINX that serves one site. This is its record.
+package struct Service: Codable {
+    package private(set) var format: Int = 1
+    package let program: String
+    /// The name of its files. For an adopted site, it is that of the entry.
+    package var stem: String = ""
+    package var key: String = ""
+    package var slot: String?
+    /// The site's server name.
+    package let host: String
+    /// Where the site's chain is, if neither in the KMS nor with an adopted site.
+    package var chainFile: String?
+    /// The NGINX whose sync covers it; nil for the default one, or for none.
+    package var nginxConfiguration: String?
+    /// Who loads the key.
+    package let user: String
+    package let probe: TLSProbe
+    /// Each address and name at which it has been seen to serve the site; nil until sync has looked for them.
+    var listeners: [TLSProbe]?
+    package let reloadCommand: String
+    package let unit: String?
+    /// Further paths of its file, which the operator has chosen.
+    var certificateLink: String?
+    var keyLink: String?
+
+    /// True until the program has been seen to serve its file.
+    package internal(set) var isPending: Bool = true
+    /// The fingerprint of the certificate that it served before.
+    var formerCertificate: String?
+    /// Whether a file under /etc named its files when it moved.
+    var wasNamed: Bool?
+    /// The run that lacks the current variables or settings.
+    var outdatedRun: String?
+
+    /// The folder of all services, which is beside the module's settings.
+    var root: String = ""
+
+    private enum CodingKeys: String, CodingKey {
+        case format, program, stem, key, slot, host, chainFile, nginxConfiguration, user, probe, reloadCommand, unit
+        case listeners, certificateLink, keyLink, isPending, formerCertificate, wasNamed, outdatedRun
+    }
+
+    package var name: String { "\(program)@\(stem)" }
+    /// The program's folder. Its sites share the settings in it.
+    package var folder: String { "\(root)/\(program)" }
+    package var recordFile: String { "\(folder)/\(stem).json" }
+    /// The key reference and the chain. One rename replaces both.
+    package var file: String { "\(folder)/\(stem).pem" }
+    package var certificatePath: String { certificateLink ?? file }
+    /// A link, because Postfix finds no key in a file that it also has as the certificate.
+    package var keyPath: String { keyLink ?? "\(folder)/\(stem).key" }
+    package var links: [String] { [certificatePath, keyPath].filter { $0 != file }.unique }
+
+    /// The command that prints the lines for the program's configuration again.
+    package var command: String {
+        "kmsctl service add \(program) --site \(host.shellWord)"
+            + (nginxConfiguration.map { " --nginx-conf " + $0.shellWord } ?? "")
+    }
+
+    /// Identifies the present run of its unit, and of that unit's instances. Nil if that is unknown.
+    var currentRun: String? {
+        guard let unit, Systemd.isRunning else { return nil }
+        return try? Systemd.systemctl("show", "--value", "--property=InvocationID", "--", unit, unit + "@*")
+            .split(separator: "\n").sorted().joined(separator: " ")
+    }
+
+    // MARK: Records
+
+    package static func read(_ file: String, below root: String) -> Result<Service, CommandFailure> {
+        var service = try? JSONDecoder().decode(Self.self, from: Data(GivenFile(path: file).bytes))
+        service?.root = root
+        guard let service, service.format == 1, service.recordFile == file else {
+            return .failure(
+                CommandFailure(
+                    .input,
+                    "\(file) is missing, damaged, or from a newer kmsctl, so that service is not kept current",
+                    remedy:
+                        "As root, restore the file, or delete it and repeat `kmsctl service add`. If the service is gone, run `kmsctl service remove \(Path.parent(of: file).fileName.shellWord)`."
+                ))
+        }
+        return .success(service)
+    }
+
+    package func save(in transaction: FileTransaction) throws {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = [.prettyPrinted, .sortedKeys, .withoutEscapingSlashes]
+        for path in [Path.parent(of: root), root, folder] { try transaction.makeDirectory(path) }
+        try transaction.write(Array(encoder.encode(self)), to: recordFile, mode: 0o600)
+    }
+}
+
+extension InstalledSite {
+    /// Nil unless a program other than NGINX serves it.
+    package var service: Service? { record as? Service }
+}
+
+extension ServerName {
+    init(program: String) { self.init(program, label: program) }
+}

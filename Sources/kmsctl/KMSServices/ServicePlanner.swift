@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import Glibc
+import KMSAdmin
+import KMSChains
+import KMSClient
+import KMSServing
+import KMSSupport
+import OpenSSLCrypto
+
+/// The operator's description of a program. A row of `ServiceProgram` supplies what is missing.
+package struct ServiceRequest: Equatable {
+    package let program: String
+    package var user: String?
+    package var unit: String?
+    package var reloadCommand: String?
+    package var address: String?
+    package var startTLS: StartTLS?
+    package var certificateFile: String?
+    package var keyFile: String?
+    package var chainFile: String?
+    /// Whether the program cannot serve TLS at the address before it has the files.
+    package var isNewListener: Bool = false
+
+    package init(program: String) { self.program = ServiceProgram.named(program)?.name ?? program }
+}
+
+/// Checks a request against this machine, and changes no file.
+package final class ServicePlanner {
+    /// See `Machine`.
+    private let instance: String?
+    private let searchRoot: String
+    package lazy var listeners: [Listener] = Listener.all()
+    package var handshake: (TLSProbe, Certificate) throws -> [Certificate] = { try $0.certificates(like: $1) }
+
+    package init(instance: String?, searchRoot: String) {
+        self.instance = instance
+        self.searchRoot = searchRoot
+    }
+
+    /// - Returns: a service that still lacks its site's name, key and slot.
+    package func plan(_ request: ServiceRequest, host: String, chain: CertificateChain) throws -> Service {
+        let name = request.program
+        let known = ServiceProgram.named(name)
+        guard ServiceProgram.isValid(name: name), name != "nginx" else {
+            throw CommandFailure(
+                .input, "\"\(name)\" cannot be a service's name",
+                remedy: "Use lowercase letters, digits and hyphens. For NGINX, run `kmsctl nginx adopt`.")
+        }
+        guard known != nil || (request.address != nil && (request.reloadCommand ?? request.unit) != nil) else {
+            throw CommandFailure(
+                .input, "kmsctl does not know the program \(name)",
+                remedy:
+                    "Choose \(ServiceProgram.all.map(\.name).joined(separator: ", ")). Or specify --address, --user, and --unit or --reload-command."
+            )
+        }
+        let unit = try unit(of: request, known)
+        let user = request.user ?? known?.user ?? "root"
+        guard let account = getpwnam(user)?.pointee.pw_uid else {
+            throw CommandFailure(
+                .input, "there is no user \"\(user)\"",
+                remedy: "Install \(name), or specify with --user who loads its key.")
+        }
+        let (probe, served) = try probe(of: request, known, host: host, chain: chain)
+        try checkListener(at: probe, of: request, known, user: account)
+        try checkSlots(user: account)
+        var service = Service(
+            program: name, host: host, user: user, probe: probe,
+            reloadCommand: request.reloadCommand ?? "systemctl try-reload-or-restart \((unit ?? name).shellWord)",
+            unit: unit)
+        service.root = ModuleSettings.serviceFolder(below: searchRoot)
+        service.nginxConfiguration = instance
+        service.chainFile = request.chainFile.map { ChainDownloads.isURL($0) ? $0 : Target.absolute($0) }
+        service.certificateLink = try request.certificateFile.map { try checkedLink($0, of: service) }
+        service.keyLink = try request.keyFile.map { try checkedLink($0, of: service) }
+        service.formerCertificate = served?.fingerprint
+        service.outdatedRun = service.currentRun
+        if case let files = ServiceFiles(service: service), files.hasForeignDropIn {
+            throw CommandFailure(
+                .input, "kmsctl did not write \(files.dropIn ?? "")", remedy: "Delete it. kmsctl sets those variables.")
+        }
+        if let command = request.reloadCommand { try check(reload: command, runs: !request.isNewListener) }
+        return service
+    }
+
+    private func unit(of request: ServiceRequest, _ known: ServiceProgram?) throws -> String? {
+        let given = request.unit.map { $0.hasSuffix(".service") ? String($0.dropLast(".service".count)) : $0 }
+        let candidates = given.map { [$0] } ?? known?.aliases ?? []
+        let unit = candidates.first {
+            Systemd.isRunning && (try? Systemd.systemctl("cat", "--", $0 + ".service")) != nil
+        }
+        guard unit == nil, given != nil || request.reloadCommand == nil else { return unit }
+        throw CommandFailure(
+            .input, "systemd has no unit \(candidates.first ?? "").service, or is not running",
+            remedy: "Install \(request.program), or specify --unit. Without systemd, specify --reload-command.")
+    }
+
+    // MARK: The address
+
+    /// The handshake that reaches the site, and what it shows now.
+    private func probe(of request: ServiceRequest, _ known: ServiceProgram?, host: String, chain: CertificateChain)
+        throws
+        -> (TLSProbe, served: CertificateChain?)
+    {
+        let probes = try candidates(of: request, known, serverName: HostName.example(of: host))
+        if request.isNewListener, let first = probes.first { return (first, nil) }
+        var other: (TLSProbe, CertificateChain?)?
+        var cause = "it listens on no port"
+        for probe in probes where probe.address != other?.0.address {
+            do {
+                let sent = try handshake(probe, chain.leaf)
+                let served = try sent.first.map { try CertificateChain($0, candidates: sent) }
+                if served?.names.overlap(chain.names) == true { return (probe, served) }
+                other = other ?? (probe, served)
+            } catch let failure as TLSProbe.Failure {
+                if probe == probes.first { cause = "\(probe.address.text): \(failure.reason)" }
+            }
+        }
+        if let other { return other }
+        throw CommandFailure(
+            .input, "no TLS handshake with \(request.program) succeeds (\(cause))",
+            remedy: "Start it, and check --address and --starttls. If it does not serve TLS yet, add --new-listener.")
+    }
+
+    private func candidates(of request: ServiceRequest, _ known: ServiceProgram?, serverName: String?) throws
+        -> [TLSProbe]
+    {
+        var addresses = known.map { ["127.0.0.1:\($0.port)"] } ?? []
+        if let given = request.address {
+            addresses = [UInt16(given) == nil ? given : "127.0.0.1:" + given]
+        } else if let known, !request.isNewListener {
+            let own = listeners.filter { $0.processes.contains { known.aliases.contains($0.name) } }
+            addresses =
+                (own.filter { $0.port == known.port } + own).flatMap { listener in
+                    // A socket for all IPv6 addresses usually takes IPv4 too, which no setting turns off.
+                    (listener.host == "[::1]" ? ["127.0.0.1", "[::1]"] : [listener.host]).map {
+                        "\($0):\(listener.port)"
+                    }
+                }.unique
+        }
+        return try addresses.flatMap { text in
+            guard let address = SocketAddress(text), address.isLocal else {
+                throw CommandFailure(
+                    .input, "\(text) is no address of this machine", remedy: "Specify --address as PORT or HOST:PORT.")
+            }
+            var probe = TLSProbe(address, serverName: serverName)
+            probe.startTLS = request.startTLS
+            return request.startTLS == nil ? probe.variants(with: known?.startTLS) : [probe]
+        }
+    }
+
+    private func checkListener(at probe: TLSProbe, of request: ServiceRequest, _ known: ServiceProgram?, user: uid_t)
+        throws
+    {
+        let port = probe.address.port
+        let onPort = listeners.filter { $0.port == port }
+        let exact = onPort.filter { "\($0.host):\($0.port)" == probe.address.text }
+        let processes = (exact.isEmpty ? onPort : exact).flatMap(\.processes).filter { $0.name != "systemd" }
+        let owners = Set(processes.map { ServiceProgram.named($0.name)?.name ?? $0.name })
+        let isForeign = known == nil ? owners.contains("nginx") : !owners.isEmpty && !owners.contains(request.program)
+        guard !isForeign else {
+            throw CommandFailure(
+                .input,
+                "\(Output.firstFew(owners.sorted())) listens on \(probe.address.text), and not \(request.program)",
+                remedy: "Specify the program's own --address.")
+        }
+        // A program that starts as root can load its key as any user.
+        guard let actual = processes.first?.user, !processes.contains(where: { [0, user].contains($0.user) }) else {
+            return
+        }
+        let name = getpwuid(actual)?.pointee.pw_name.map { String(cString: $0) } ?? String(actual)
+        throw CommandFailure(
+            .input, "\(request.program) runs as \(name), and could not read its files",
+            remedy: "Specify --user \(name.shellWord).")
+    }
+
+    // MARK: Files and commands
+
+    /// The program gets a copy of the module's settings.
+    private func checkSlots(user: uid_t) throws {
+        guard user != 0, searchRoot.isEmpty, let slots = try? ModuleSettings.load().slots,
+            slots.count(where: { slot in !slots.contains { $0.fallback == slot.label } }) > 1
+        else { return }
+        throw CommandFailure(
+            .refused,
+            "\(ModuleSettings.path) has several slots, and the program's user would get all their credentials",
+            remedy: "Run the program on a machine with one slot, or end TLS in NGINX or HAProxy.")
+    }
+
+    private func checkedLink(_ given: String, of service: Service) throws -> String {
+        let path = Target.absolute(given)
+        guard !Path.isTaken(path) || Path.link(at: path).map(Path.parent) == service.folder else {
+            throw CommandFailure(
+                .input, "\(path) exists, and kmsctl replaces no other program's file",
+                remedy: "Specify a new path, or omit the option.")
+        }
+        guard access(Path.parent(of: path) + "/.", W_OK) == 0 else {
+            throw CommandFailure(
+                .input, "cannot write to the folder \(Path.parent(of: path))", remedy: "Create it, or correct the path."
+            )
+        }
+        return path
+    }
+
+    /// - Parameter runs: false for a program that may not have started yet.
+    private func check(reload command: String, runs: Bool) throws {
+        let first = command.shellWords?.first ?? ""
+        var script = runs ? command : "command -v -- \(first.shellWord)"
+        if command.allSatisfy(\.isWhitespace) { script = "false" }
+        let (output, failure) = try Subprocess.capture(["/bin/sh", "-c", script], environment: .basic)
+        guard let failure else { return }
+        throw CommandFailure(
+            .input, "the reload command \(failure.reason): \(output)",
+            remedy: "Correct --reload-command. It must make the running program read its certificate again.")
+    }
+}
+
+extension TLSProbe {
+    /// The ways in which a port can begin its handshake, the likeliest first.
+    func variants(with startTLS: StartTLS?) -> [TLSProbe] {
+        var upgraded = self
+        upgraded.startTLS = startTLS
+        var proxied = self
+        proxied.usesProxyProtocol = true
+        // A port that begins with TLS would never send a greeting.
+        let beginsInPlain = [25, 143, 587, 5_432].contains(address.port)
+        return (beginsInPlain ? [upgraded, self] : [self, upgraded, proxied]).unique
+    }
+}

@@ -1,0 +1,308 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import KMSAdmin
+import KMSChains
+import KMSFleet
+import KMSHealth
+import KMSRenewal
+import KMSSupport
+import OpenSSLCrypto
+
+/// One run of `kmsctl nginx sync`: it observes each site, takes the steps of its status, and observes it again.
+///
+/// The listing and the local files show which sites have changed. The others take turns, for what only a handshake, the CA
+/// or a single lookup shows.
+package final class SiteSync {
+    package struct Options {
+        package var renewal: Renewal.Options = Renewal.Options()
+        /// Whether each site gets a full check, as when the operator has named it.
+        package var checksAll: Bool = false
+        package var ordersCertificates: Bool = true
+        /// Whether it also follows the group's renewer, and sends its report. That needs all slots.
+        package var coversGroup: Bool = true
+        package var metricsFile: String?
+        package var isAdoption: Bool = false
+        /// Whether the servers that follow others get the same sites in this run.
+        package var coversFollowers: Bool = true
+
+        package init() {}
+
+        /// A full check that deploys what is stored, and orders no certificate.
+        package static var deployment: Options {
+            var options: Options = Options()
+            options.checksAll = true
+            options.ordersCertificates = false
+            return options
+        }
+
+        var asksForRenewal: Bool { renewal.isForced || !renewal.names.isEmpty }
+    }
+
+    package final class Outcome {
+        package fileprivate(set) var status: SiteStatus
+        package let depth: Observer.Depth
+        /// The step that changed what the server has loaded.
+        package fileprivate(set) var completed: SiteStep?
+        /// A step can fail although the site is well, as with `--force`.
+        fileprivate var error: CommandFailure?
+
+        fileprivate init(_ status: SiteStatus, _ depth: Observer.Depth) {
+            self.status = status
+            self.depth = depth
+        }
+
+        package var site: InstalledSite { status.site }
+
+        /// Why the site was not deployed or renewed.
+        package var failure: CommandFailure? {
+            // A file that this run has written lets the server start.
+            let awaitsStart = status.state == .nginxStopped && completed != nil
+            return status.isBroken && !awaitsStart ? status.problem : error
+        }
+    }
+
+    /// A failure that concerns no single site.
+    package private(set) var failure: CommandFailure?
+    /// The files of the servers' configurations that the run has changed.
+    package var configuredFiles: [String] = []
+    package var outcomes: [Outcome] = []
+    package let observer: Observer
+    package let options: Options
+    /// Later renewals wait for the next run, so that the finished ones are deployed.
+    let renewalDeadline: Deadline = Deadline(milliseconds: 600_000)
+
+    package var move: KeyMove? { options.renewal.newKey.map(KeyMove.init) }
+    package var now: Int64 { observer.host.rules.now }
+    private var machine: Machine { observer.machine }
+    private var record: SyncState { machine.state }
+
+    package init(_ machine: Machine, options: Options) {
+        observer = Observer(machine)
+        self.options = options
+        if options.ordersCertificates { observer.spareHandshakes = Observer.maxSpareHandshakes }
+        if options.coversGroup, !options.isAdoption {
+            observer.restartWait = RestartWait(seconds: machine.settings.restartSeconds)
+        }
+    }
+
+    /// Returns each site's status, and the steps that `run` would take. It changes nothing, and does not ask the CA.
+    package func plan(_ sites: [InstalledSite]) throws -> [(status: SiteStatus, steps: [SiteStep])] {
+        try checkRequest(for: sites)
+        for server in machine.servers { _ = try observe(chosen(among: sites, of: server), of: server) }
+        failure = machine.unreadable.first?.cause
+        return try outcomes.map(\.status).map { status in
+            if let failure = options.renewal.droppedNames(of: status.observation.storedChain) { throw failure }
+            let certified = Set(options.renewal.names.isEmpty ? [] : status.observation.storedChain?.names ?? [])
+            let isMoved = status.site.isRenewedBySync && move != nil && move?.key != status.observation.keyName
+            let isAsked = options.renewal.isForced || isMoved || !certified.isSuperset(of: options.renewal.names)
+            let steps = isAsked && status.site.isRenewedBySync && canRenew(status) ? [.renew] : status.steps
+            return (status, steps.contains(where: \.changesStore) ? (steps + [.deploy]).unique : steps)
+        }
+    }
+
+    /// The `configuredFiles` that `run` would have.
+    package func plannedFiles() throws -> [String] {
+        try machine.servers.filter { _ in options.coversGroup }.flatMap { try $0.plannedFiles(observer) }
+    }
+
+    package func run(_ sites: [InstalledSite]) throws -> [Outcome] {
+        try checkRequest(for: sites)
+        for server in machine.servers { try sync(server, among: sites) }
+        if machine.unreadable.isEmpty { attempt { try observer.formerKeys.keep(forSites: machine.installations) } }
+        for server in machine.servers where options.coversGroup { server.followGroup(in: self) }
+        var reporter = SyncReporter(observer: observer, failure: failure)
+        if options.coversGroup { reporter.start = testStarts() }
+        let others = options.coversGroup ? observeOtherSites() : []
+        do {
+            try remember()
+            if options.coversGroup { reporter.send(outcomes.map(\.status), others: others) }
+            try record.save()
+        } catch {
+            if options.coversGroup { machine.report(Finding(.runFailed, error)) }
+            throw error
+        }
+        failure = machine.unreadable.first?.cause ?? failure
+        return outcomes
+    }
+
+    /// Makes `failure` the run's, unless it has one.
+    package func fail(with failure: CommandFailure) { self.failure = self.failure ?? failure }
+
+    private func attempt(_ body: () throws -> Void) {
+        do { try body() } catch { fail(with: CommandFailure(error)) }
+    }
+
+    // MARK: One server
+
+    /// Each server has its own transactions, so that its failure reaches no other.
+    private func sync(_ server: any Server, among all: [InstalledSite]) throws {
+        var preparation: (any Error)?
+        do {
+            if server.followsOthers, outcomes.contains(where: { $0.completed != nil }) { try server.refresh() }
+            try server.prepare(chosen(among: all, of: server), in: self)
+        } catch {
+            preparation = error
+        }
+        let own = try observe(chosen(among: all, of: server), of: server)
+        func fail(_ error: any Error) {
+            for outcome in own where outcome.depth == .full { self.fail(outcome, at: .deploy, CommandFailure(error)) }
+            self.fail(with: CommandFailure(error))
+        }
+        do {
+            try writeSurvivors(among: own, of: server)
+            try observer.formerKeys.noteReturns(among: own.map(\.status), of: server)
+            for outcome in own where outcome.depth == .full {
+                // The last failure stays if this run does not repeat its step.
+                let isRepeated = options.ordersCertificates || record[outcome.site].failure?.step != .renew
+                if isRepeated { record[outcome.site].failure = nil }
+                if outcome.site.isRenewedBySync { updateStore(of: outcome, at: server) }
+            }
+            preparation.map(fail)
+            try update(server, for: own)
+            try server.record(own, in: self)
+        } catch {
+            fail(error)
+        }
+    }
+
+    /// A server that follows others also has the sites with a key of theirs.
+    private func chosen(among sites: [InstalledSite], of server: any Server) -> [InstalledSite] {
+        let own = sites.filter { $0.server == server.name }
+        guard server.followsOthers else { return own }
+        let names = Set(own.map(\.name))
+        let keys = Set(leaders(among: sites + outcomes.map(\.site)).map(\.key))
+        return server.installations.filter {
+            options.coversFollowers && (names.contains($0.name) || keys.contains($0.key))
+        }
+    }
+
+    private func leaders(among sites: [InstalledSite]) -> [InstalledSite] {
+        let followers = Set(machine.servers.filter(\.followsOthers).map(\.name))
+        return sites.filter { !followers.contains($0.server) }
+    }
+
+    private func checkRequest(for sites: [InstalledSite]) throws {
+        guard options.asksForRenewal || move != nil else { return }
+        let leaders = leaders(among: sites)
+        let asked = leaders.isEmpty ? sites : leaders
+        if options.asksForRenewal, let site = asked.first(where: { !$0.isRenewedBySync }) {
+            throw site.notRenewedBySync
+        }
+        try move?.check(asked, observer)
+    }
+
+    /// Each later step compares with the site's file, so a lost one first gets the served chain back.
+    private func writeSurvivors(among own: [Outcome], of server: any Server) throws {
+        let transaction = FileTransaction()
+        var written: [Outcome] = []
+        for outcome in own {
+            guard let (chain, reference) = outcome.status.observation.survivor else { continue }
+            try transaction.makeDirectory(Path.parent(of: outcome.site.keyFile))
+            try transaction.write(Array(reference.utf8) + chain.pem(), to: outcome.site.keyFile)
+            Output.note("\(outcome.site.keyFile) was lost, and has the served certificate again (\(chain.summary))")
+            written.append(outcome)
+        }
+        try observeAgain(written, afterChangeOf: server)
+    }
+
+    private func update(_ server: any Server, for own: [Outcome]) throws {
+        let byNeed = Dictionary(grouping: own) { $0.depth == .full && $0.status.serverStep != nil }
+        guard let pending = byNeed[true] else { return }
+        let update = ServerUpdate(server, observer, allowsDowngrade: options.renewal.allowsDowngrade)
+        try server.install(pending.map(\.status), with: update)
+        for outcome in pending {
+            switch update.results[outcome.site.name] {
+            case .failure(let failure)?: fail(outcome, at: outcome.status.serverStep ?? .deploy, failure)
+            case .success(.unchanged)?, nil: break
+            case .success?: outcome.completed = outcome.status.serverStep
+            }
+        }
+        // The reload can also have repaired a site that had no step.
+        let unserved = (byNeed[false] ?? []).filter { $0.status.observation.served.cause != nil }
+        try observeAgain(pending + unserved, afterChangeOf: server)
+    }
+
+    package func fail(_ outcome: Outcome, at step: SiteStep, _ failure: CommandFailure) {
+        guard outcome.error == nil else { return }
+        outcome.error = failure
+        record[outcome.site].failure = SyncState.Failure(
+            step: step, code: failure.code, message: failure.message, remedy: failure.remedy)
+    }
+
+    // MARK: Observing
+
+    private func observe(_ sites: [InstalledSite], of server: any Server) throws -> [Outcome] {
+        let move = server.followsOthers ? nil : move
+        let sites = move.map { sites.map($0.applied) } ?? sites
+        let checks =
+            options.checksAll ? sites.map { (observer.status(of: $0, .full), .full) } : observer.checkInTurn(sites)
+        let own = checks.map { Outcome($0.0, $0.1) }
+        for outcome in own { try move?.checkCertified(outcome.status) }
+        outcomes += own
+        return own
+    }
+
+    /// The sites that the run has left out, or that kmsctl does not manage. They go into its report.
+    private func observeOtherSites() -> [SiteStatus] {
+        guard observer.groupSlots.contains(where: \.takesReports) else { return [] }
+        let synced = Set(outcomes.map(\.site.certificateFile))
+        let others = machine.installations.filter { !$0.isManaged || !synced.contains($0.certificateFile) }
+        let checks = observer.checkInTurn(others)
+        for (status, depth) in checks where !status.site.isManaged { record.remember(status, depth) }
+        return checks.map(\.status)
+    }
+
+    package func observeAgain(_ outcome: Outcome, as current: InstalledSite? = nil, _ depth: Observer.Depth = .full) {
+        var site = current ?? outcome.site
+        if let move, machine.server(of: site)?.followsOthers == false { site = move.applied(to: site) }
+        observer.forget(site)
+        outcome.status = observer.status(of: site, depth)
+    }
+
+    /// Reads the server again, and then these of its sites.
+    package func observeAgain(_ changed: [Outcome], afterChangeOf server: any Server) throws {
+        guard !changed.isEmpty else { return }
+        try server.refresh()
+        let current = Dictionary(server.installations.filter(\.isManaged).map { ($0.name, $0) }) { first, _ in first }
+        for outcome in changed { observeAgain(outcome, as: current[outcome.site.name]) }
+    }
+
+    // MARK: The end of a run
+
+    /// Tests whether each server with a managed site would start again. Returns nil if none has such a test.
+    private func testStarts() -> Result<Void, CommandFailure>? {
+        var result: Result<Void, CommandFailure>?
+        let earlier = record.startTests.take()
+        var passes: [String: SyncState.Pass] = [:]
+        for server in machine.servers where server.installations.contains(where: \.isManaged) {
+            let own = outcomes.filter { $0.site.server == server.name }
+            let hasReloaded = own.contains { $0.completed != nil } && own.allSatisfy { $0.failure == nil }
+            do {
+                let name = server.name.text
+                passes[name] = try server.testStart(after: earlier?[name], hasJustPassed: hasReloaded, at: now)
+                if passes[name] != nil { result = result ?? .success(()) }
+            } catch {
+                result = .failure(CommandFailure(error))
+                // The metrics blame one site's file only on that site.
+                guard !own.contains(where: \.status.preventsStart) else { continue }
+                record.starts = false
+                fail(with: CommandFailure(error))
+            }
+        }
+        record.startTests = passes
+        if case .success? = result { record.starts = true }
+        return result
+    }
+
+    private func remember() throws {
+        for outcome in outcomes { record.remember(outcome.status, outcome.depth) }
+        let lastFile = record.metricsFile.flatMap { PrivateFile.exists($0) ? $0 : nil }
+        record.metricsFile = options.metricsFile.map(Target.absolute) ?? lastFile
+        if !options.checksAll {
+            record.lastRun = now
+            record.turn = (record.turn ?? 0) &+ 1
+        }
+        let sites = machine.isInGroup ? machine.installations.filter(\.usesKMS) : []
+        try record.keep(sites, andSitesOf: machine.unreadable.filter(\.hasSites).map(\.name))
+    }
+}

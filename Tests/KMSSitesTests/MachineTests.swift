@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+import CommandSupport
+import Foundation
+import KMSFleet
+import KMSHealth
+import KMSServices
+import KMSServing
+import TestSupport
+import Testing
+
+/// A machine with NGINX and a program.
+struct MachineTests {
+    private let web: SimulatedServer
+    private let program: SimulatedProgram
+    private let kms: ReportingKMS
+
+    init() throws {
+        web = try SimulatedServer(.joined, isListed: true)
+        program = try SimulatedProgram(on: web)
+        kms = ReportingKMS(web.kms)
+    }
+
+    private func write(_ text: String, to name: String = "nginx.conf") throws {
+        try Data(text.utf8).write(to: URL(filePath: web.path(name)))
+    }
+
+    private func renew() throws { web.kms.stored = try web.issue().overwriting(web.kms.stored) }
+
+    @Test func anUnreadableNginxIsOneFailedEntry() throws {
+        _ = try web.syncAll(kms)
+        let rows = try #require(kms.reports.last).sites
+        try write("server {")
+        try renew()
+        let sync = try web.syncAll(kms)
+        #expect(sync.failure?.message == "a syntax error" && program.loaded?.der == web.kms.stored?.der)
+        let report = try #require(kms.reports.last)
+        #expect(
+            report.sites.filter { $0.service == nil } == rows.filter { $0.service == nil } && report.sites.count == 2)
+        #expect(
+            report.starts == false && report.lacks_nginx == nil
+                && report.findings?.contains { $0.kind == .startFails } == true)
+        let survey = try Survey(web.machine(), .everySite)
+        #expect(
+            survey.statuses.map(\.site.name) == ["mail@www"] && survey.unreadableFindings.first?.kind == .startFails)
+    }
+
+    /// It would tell the KMS that NGINX's keys are unused.
+    @Test func withoutAnEarlierReportAnUnreadableNginxAllowsNone() throws {
+        try write("server {")
+        _ = try web.syncAll(kms)
+        #expect(kms.reports.isEmpty)
+    }
+
+    @Test func syncEditsNoNginxThatNobodyHasAdopted() throws {
+        _ = try SimulatedRenewer(of: web)
+        web.kms.stored?.notes.site?.needsDNS = nil
+        web.kms.stored?.notes.site?.wantedNames = ["www.example.com", "new.example.com"]
+        try FileManager.default.removeItem(atPath: web.path("kms"))
+        try write("pid \(web.path("pid")); events {} http { server { listen 80; } }")
+        let files = web.files
+        #expect(try web.syncAll(kms).failure == nil)
+        #expect(web.files.filter { $0.key != "pid.kms-sync" } == files && web.reloads == 0)
+        #expect(kms.reports.last?.lacks_nginx == true && kms.reports.last?.challenges == nil)
+    }
+
+    @Test func aServiceThatReturnsToAReplacedKeyFails() throws {
+        web.hasNginx = false
+        let backup = (web.kms.versions, web.kms.stored)
+        _ = try web.kms.rotate(key: "www")
+        try renew()
+        #expect(try web.sync()?.status.state == .ok)
+        (web.kms.versions, web.kms.stored) = backup
+        #expect(try web.sync()?.status.state == .formerKey && web.status()?.severity == .failure)
+    }
+
+    @Test func aProgramFailsUntilItHasTheNewCredential() throws {
+        web.hasNginx = false
+        _ = try web.sync()
+        program.credential = "second"
+        #expect(try web.status()?.state == .credentialNotLoaded)
+        program.failsReloads = true
+        #expect(try web.sync()?.failure != nil && web.status()?.state == .credentialNotLoaded)
+        program.failsReloads = false
+        #expect(try web.sync()?.status.state == .ok && program.loadedCredential == "second")
+    }
+
+    @Test func aServiceWhoseFolderIsGoneStaysAFailure() throws {
+        _ = try web.syncAll(kms)
+        try FileManager.default.removeItem(atPath: program.folder)
+        for _ in 0..<2 {
+            #expect(try web.syncAll(kms).failure?.message.contains("www.json is missing") == true)
+            #expect(kms.reports.last?.findings?.hasFailure == true && kms.reports.last?.sites.count == 2)
+        }
+    }
+}
