@@ -146,7 +146,7 @@ struct LegoTests {
         try folder.write("E=other\n", to: "nginx-sync.d/shop.example.com.conf")
         try folder.write("B=own\nC_FILE=own\n", to: "nginx-sync.d/WWW.example.com.conf")
         var variables: [String: String] = [:]
-        var host = try web.settings()
+        var host = try web.machineSettings()
         host.session = { _ in web.session() }
         host.acmeClient = { settings in
             variables = Mirror(reflecting: settings.options).descendant("variables") as? [String: String] ?? [:]

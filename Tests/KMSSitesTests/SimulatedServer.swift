@@ -174,7 +174,7 @@ final class SimulatedServer {
     }
 
     /// The settings without a connection to the KMS.
-    func settings() throws -> MachineSettings {
+    func machineSettings() throws -> MachineSettings {
         let context = try TestContext.get()
         var settings = MachineSettings(
             rules: CertificateRules(in: context, anchors: TrustAnchors([], in: context)) { self.clock.time })
@@ -184,7 +184,7 @@ final class SimulatedServer {
 
     /// - Parameter reporting: takes the place of the KMS.
     func machine(_ reporting: ReportingKMS? = nil) throws -> Machine {
-        var settings = try settings()
+        var settings = try machineSettings()
         settings.session = { _ in reporting.map { kms in SharedSession { kms } } ?? self.session() }
         let access = program?.access ?? ProgramAccess()
         var machine = Machine(settings, instance: path("nginx.conf"), option: "", statePrefix: path("pid")) { machine in

@@ -147,7 +147,9 @@ def moved(web, request):
 
 
 def kms_status(web) -> str:
-    return output_of(web.kms.run_kmsctl("status", check=False))
+    """The administrator's lines about this server."""
+    lines = output_of(web.kms.run_kmsctl("status", check=False)).splitlines()
+    return "\n".join(line for line in lines if web.name in line)
 
 
 @pytest.mark.slow
@@ -157,7 +159,7 @@ def test_each_name_port_and_version_of_a_service(web, moved):
     names = written(web.folder / "crt-list", f"{other} {SECOND_NAME}\n".encode())
     listed = written(web.folder / "own-list", f"{moved.file} {HOST}\n{names.read_text()}".encode())
     outages = {
-        f"{moved.port} for {HOST} with TLS 1.2": {"first": " ciphers ECDHE-RSA-AES128-GCM-SHA256"},
+        "with TLS 1.2 failed": {"first": " ciphers ECDHE-RSA-AES128-GCM-SHA256"},
         f"{moved.second_port} for {SECOND_NAME}": {"second": f"{other} crt-list {listed}"},
         f"{moved.second_port} for {HOST}": {"second": other},
     }

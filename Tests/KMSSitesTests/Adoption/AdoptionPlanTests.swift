@@ -171,7 +171,7 @@ struct AdoptionPlanTests {
             "} }",
             with: "} server { listen 2 ssl; ssl_certificate kms-other.pem; ssl_certificate_key kms-other.pem; } }")
         let files = server.web.files
-        SiteUpgrade.run(on: try Machine(server.web.nginx(), server.web.settings()))
+        SiteUpgrade.run(on: try Machine(server.web.nginx(), server.web.machineSettings()))
         #expect(server.web.files == files)
     }
 
@@ -180,7 +180,7 @@ struct AdoptionPlanTests {
         try FileManager.default.moveItem(atPath: server.web.path("kms/www.pem"), toPath: server.web.path("kms-www.pem"))
         try server.replace("kms/www.pem", with: "kms-www.pem")
         #expect(try server.web.sync() == nil)
-        SiteUpgrade.run(on: try Machine(server.web.nginx(), server.web.settings()))
+        SiteUpgrade.run(on: try Machine(server.web.nginx(), server.web.machineSettings()))
         server.web.kms.stored = try server.web.issue()
         #expect(try server.web.sync()?.completed == .deploy && server.web.loaded?.der == server.web.kms.stored?.der)
     }
@@ -188,7 +188,7 @@ struct AdoptionPlanTests {
     /// An earlier release left `ssl_certificate` at the original file.
     @Test func theUpgradeCompletesAPartialAdoptionOnce() throws {
         let web = try SimulatedServer(.adopted, isListed: true, hasOwnKeyFile: true)
-        func upgrade() throws { SiteUpgrade.run(on: try Machine(web.nginx(), web.settings())) }
+        func upgrade() throws { SiteUpgrade.run(on: try Machine(web.nginx(), web.machineSettings())) }
         let key = try Data(contentsOf: URL(filePath: web.path("www.key")))
         try key.write(to: URL(filePath: web.path("kms/www.pem")))
         let before = web.files

@@ -188,7 +188,7 @@ final class SimulatedOperator {
         let access = try ServerAccess(
             slot: slot, file: hasServerFile ? serverFile() : nil, signing: signing,
             importing: hasImportCredential ? importer : signing, Self.connection.get())
-        return try Adoption(web.nginx(configuration: configuration), web.settings(), access, options: options)
+        return try Adoption(web.nginx(configuration: configuration), web.machineSettings(), access, options: options)
     }
 
     func release(_ purpose: SiteRelease.Purpose = .undo, sites: [String] = []) throws -> SiteRelease {

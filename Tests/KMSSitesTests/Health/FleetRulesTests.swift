@@ -108,9 +108,9 @@ struct FleetRulesTests {
                 $0.chainAge = $0.serverAge + 901
             },
             Fact(.runFailed, .renewal, .failure) { $0.now += 1 },
-            Fact(.runFailed, .renewal, .failure) { $0.server.problem = "a cause" },
+            Fact(.runFailed, .renewal, .failure) { $0.server.addFailure("a cause") },
             Fact(.startFails, .restart, .failure) {
-                $0.server.problem = "a cause"
+                $0.server.setFindings([Finding(.startFails, "a cause")])
                 $0.server.starts = false
             },
             Fact(.cannotFailOver, .failover, .failure) { $0.server.setFindings([Finding(.cannotFailOver, "c")]) },
