@@ -23,6 +23,8 @@ final class FaultyServer: ServerControl {
     var unusable: CertificateChain?
     var trustsCA = true
     var restartSeconds = 0
+    /// Called whenever kmsctl looks for its workers.
+    var onLook: () -> Void = {}
     /// Sees each handshake first, and can fail it.
     var intercept: (TLSProbe) -> TLSProbe.Failure? = { _ in nil }
     /// The real NGINX, for the test of the next start.
@@ -128,7 +130,10 @@ final class FaultyServer: ServerControl {
 
     // MARK: NGINX
 
-    var isRunning: Bool { !isStopped }
+    var isRunning: Bool {
+        onLook()
+        return !isStopped
+    }
 
     func test() throws(Subprocess.Failure) -> Int {
         guard !failsTest else { throw Subprocess.Failure(reason: "exited with status 1") }

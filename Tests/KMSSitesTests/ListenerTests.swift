@@ -55,10 +55,9 @@ struct ListenerTests {
         server.restartSeconds = 60
         server.isStopped = true
         var looks = 0
-        server.intercept = { [unowned server] _ in
+        server.onLook = { [unowned server] in
             looks += 1
-            if looks == 3 { server.isStopped = false }
-            return nil
+            if looks == 8 { server.isStopped = false }
         }
         #expect(try server.sync().status.state == .ok)
     }
