@@ -122,6 +122,12 @@ paths:
                   untested_since: { $ref: '#/components/schemas/Time' }
                   on_data_disk: { type: boolean, description: No backup is known that would survive the disk with kmsd's data }
                   standby: { type: boolean, description: The app has reached a standby }
+                  replaced_key:
+                    type: object
+                    description: Present for an app whose previous API key is still valid, and has a session
+                    properties:
+                      valid_until: { $ref: '#/components/schemas/Time' }
+                      idle_millis: { type: integer, description: The time since such a session was last used }
                   lost_files: { type: array, items: { type: string }, description: The files that kmsd needs for its next start and has lost }
                   findings:
                     type: array

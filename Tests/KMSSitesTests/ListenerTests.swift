@@ -44,11 +44,38 @@ struct ListenerTests {
         #expect(try server.sync().status.state == .ok)
     }
 
+    @Test func anotherBlockMayServeANameWithACertificateThatClientsAccept() throws {
+        try serveAllNames()
+        let key = try SimulatedOperator.newKey()
+        try server.write(key.pem().text, to: "other.key")
+        let block =
+            "server { listen 127.0.0.1:1 ssl; server_name n1.example.com; ssl_certificate other.crt; ssl_certificate_key other.key; }"
+        try server.replace("http {", with: "http { " + block)
+        for (ca, state) in [(server.web.ca, FindingKind.ok), (try TestCA("Unknown"), .notServed)] {
+            let chain = try server.chain(names: ["n1.example.com"], key: key, by: ca)
+            try server.write(String(decoding: chain.pem(), as: UTF8.self), to: "other.crt")
+            _ = try server.web.reload(watchingWorkers: false, seconds: 0)
+            let states = try (0..<3).map { _ in try server.sync().status.state }
+            #expect(states.last == state)
+        }
+    }
+
     @Test func aVersionThatIsTurnedOffIsNoFailure() throws {
         var refusal = TLSProbe.Failure(reason: "tlsv1 alert protocol version")
         refusal.lacksVersion = true
         server.intercept = { $0.isLimitedToTLS12 ? refusal : nil }
         #expect(try server.sync().status.state == .ok)
+    }
+
+    @Test(arguments: [
+        "stream { allow 192.0.2.1; deny all; server { listen 127.0.0.1:1 ssl;",
+        "mail { starttls only; server { listen 127.0.0.1:1;",
+    ])
+    func aBlockThatRefusesLocalHandshakesIsNoOutage(start: String) throws {
+        try server.sync()
+        try server.replace("http { server { listen 127.0.0.1:1 ssl;", with: start)
+        server.intercept = { _ in .init(reason: "unexpected eof while reading") }
+        #expect(try server.sync().failure == nil && !server.status().observation.hasSigned)
     }
 
     @Test func aRestartDuringASyncIsNoOutage() throws {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import Foundation
+import KMSChains
 import KMSFleet
 import KMSHealth
 import KMSServices
@@ -61,6 +62,8 @@ struct MachineTests {
         #expect(try web.syncAll(kms).failure == nil)
         #expect(web.files.filter { $0.key != "pid.kms-sync" } == files && web.reloads == 0)
         #expect(kms.reports.last?.lacks_nginx == true && kms.reports.last?.challenges == nil)
+        try write("http {")
+        #expect(try web.syncAll(kms).failure == nil && kms.reports.last?.findings?.hasFailure == false)
     }
 
     @Test func aServiceThatReturnsToAReplacedKeyFails() throws {
@@ -71,6 +74,62 @@ struct MachineTests {
         #expect(try web.sync()?.status.state == .ok)
         (web.kms.versions, web.kms.stored) = backup
         #expect(try web.sync()?.status.state == .formerKey && web.status()?.severity == .failure)
+    }
+
+    @Test func aDamagedRecordNeitherForgetsAFormerKeyNorLooksHealthy() throws {
+        let backup = (web.kms.versions, web.kms.stored)
+        _ = try web.kms.rotate(key: "www")
+        try renew()
+        _ = try web.sync()
+        (web.kms.versions, web.kms.stored) = backup
+        _ = try web.sync()
+        let record = URL(filePath: program.folder + "/www.json")
+        let content = try Data(contentsOf: record)
+        try Data().write(to: record)
+        _ = try web.kms.rotate(key: "www")
+        try renew()
+        var options = SiteSync.Options()
+        options.metricsFile = web.path("sync.prom")
+        let machine = try web.machine()
+        _ = try SiteSync(machine, options: options).run(machine.syncedSites())
+        let metrics = String(decoding: web.files["sync.prom"] ?? Data(), as: UTF8.self)
+        #expect(
+            metrics.contains(#"kms_deploy_success{key="mail@www"} 0"#)
+                && metrics.contains(#"kms_deploy_success{key="www"} 1"#))
+        try content.write(to: record)
+        #expect(try web.statuses().last?.differences.contains { $0.kind == .formerKey } == true)
+    }
+
+    @Test func aFailureOfTheMetricsLosesNoState() throws {
+        var options = SiteSync.Options()
+        options.metricsFile = web.path("nginx.conf/sync.prom")
+        let machine = try web.machine()
+        #expect(throws: CommandFailure.self) { try SiteSync(machine, options: options).run(machine.syncedSites()) }
+        #expect(try web.machine().state.lastRun != nil)
+    }
+
+    @Test func oneSitesFileHoldsUpNoCredential() throws {
+        _ = try web.sync()
+        try FileManager.default.removeItem(atPath: program.folder + "/www.key")
+        try Data("mine".utf8).write(to: URL(filePath: program.folder + "/www.key"))
+        program.credential = "second"
+        #expect(try web.syncAll().failure != nil && program.loadedCredential == "second")
+    }
+
+    @Test func aNameThatTheSiteHasDroppedIsNoListener() throws {
+        let names = ["www.example.com", "old.example.com"]
+        let leaf = try #require(web.kms.versions.last).certificate(from: web.clock.time, names: names, by: web.ca)
+        let both = try CertificateChain(leaf, candidates: [])
+        let file = URL(filePath: program.folder + "/www.json")
+        var record = try #require(try JSONSerialization.jsonObject(with: Data(contentsOf: file)) as? [String: Any])
+        var probe = try #require(record["probe"] as? [String: Any])
+        probe["serverName"] = "old.example.com"
+        record["listeners"] = [probe]
+        try JSONSerialization.data(withJSONObject: record).write(to: file)
+        let server = try #require(try web.machine().servers.last)
+        let site = try #require(server.installations.first)
+        #expect(server.listeners(of: site, with: both).map(\.probe.serverName) == names)
+        #expect(try server.listeners(of: site, with: web.issue()).count == 1)
     }
 
     @Test func aProgramFailsUntilItHasTheNewCredential() throws {

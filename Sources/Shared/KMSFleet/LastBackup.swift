@@ -45,6 +45,19 @@ package struct LastBackup: Codable, Sendable {
     package var isOnDataDisk: Bool?
     /// Whether the KMS is a cluster.
     package var isSnapshot: Bool = false
+    /// For an app whose previous API key has a session.
+    package var replacedKey: ReplacedKey?
+
+    package struct ReplacedKey: Codable, Sendable {
+        package let valid_until: Timestamp
+        /// How long ago a session of that key was last used.
+        package let idle_millis: Int
+
+        package init(validUntil: Timestamp, idleMilliseconds: Int) {
+            valid_until = validUntil
+            idle_millis = idleMilliseconds
+        }
+    }
 
     package static var maxNewerKeys: Int { 1_000 }
 
@@ -68,6 +81,7 @@ package struct LastBackup: Codable, Sendable {
         case hasInvalidSettings = "invalid_settings"
         case lostNames = "lost_names"
         case isStandby = "standby"
+        case replacedKey = "replaced_key"
         case isForwardingStalled = "audit_forward_stalled"
         case allFindings = "findings"
         case hasUntestedMasterKey = "untested_master_key"

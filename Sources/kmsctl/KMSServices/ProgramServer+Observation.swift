@@ -40,14 +40,15 @@ extension ProgramServer {
         let contents = try programs.access.settings(service)
         facts.gap = try files.gap(besides: contents.keys.sorted())
         guard !service.isPending else { return }
-        let outdated = files.outdated(among: contents)
+        let outdated = files.outdated(among: contents).filter(PrivateFile.exists)
+        facts.gap = facts.gap ?? outdated.sorted().first { !ServiceFiles.isCredential($0) }
+        facts.owesReload = PrivateFile.exists(owedReloadFile)
         let hasOldSettings = outdated.contains(files.settingsFile)
         if facts.needsRestart || hasOldSettings {
             facts.hasFixedCredential = (try? ModuleSettings.load())?.hasFixedCredential == true
         }
         facts.hasOldCredential =
-            outdated.contains(where: ServiceFiles.isCredential) || PrivateFile.exists(owedReloadFile)
-            || (hasOldSettings && facts.hasFixedCredential)
+            outdated.contains(where: ServiceFiles.isCredential) || (hasOldSettings && facts.hasFixedCredential)
     }
 
     /// Whether a pending service still signs with its own key, as far as kmsctl can tell.

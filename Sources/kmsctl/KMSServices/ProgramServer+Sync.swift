@@ -3,6 +3,7 @@ import CommandSupport
 import KMSAdmin
 import KMSChains
 import KMSServing
+import KMSSupport
 import OpenSSLCrypto
 
 extension ProgramServer {
@@ -28,7 +29,11 @@ extension ProgramServer {
             Output.note("the KMS settings have changed. Restart \(name.text), which reads them only at its start")
         }
         try files.writeShared(contents)
-        for case let service? in sites.map(\.service) { try ServiceFiles(service: service).writeOwn() }
+        for case let service? in sites.map(\.service) {
+            do { try ServiceFiles(service: service).writeOwn() } catch {
+                sync.obstacles[service.name] = CommandFailure(error)
+            }
+        }
         guard PrivateFile.exists(owedReloadFile), let site = sites.first else { return }
         _ = try Transaction(target(of: site)).reload(watchingWorkers: false)
         _ = try PrivateFile.remove(owedReloadFile)
@@ -83,13 +88,16 @@ extension ProgramServer {
 
     /// kmsctl does not read the program's configuration, so a listener counts once it has been seen to serve the site.
     ///
-    /// The first search covers the other ports of the program's processes. A later one adds a new certificate's names.
+    /// The first search covers the other addresses of the program's processes. A later one adds a new certificate's names.
     private func findListeners(of service: Service, _ chain: CertificateChain) -> [TLSProbe] {
-        let control = control(of: service)
         var budget = Self.maxSearchHandshakes
+        let deadline = Deadline(milliseconds: 60_000)
         func serves(_ probe: TLSProbe) -> Bool {
             budget -= 1
-            return budget >= 0 && (try? control.certificates(at: probe, like: chain.leaf))?.first?.der == chain.leaf.der
+            guard budget >= 0, !deadline.isOver else { return false }
+            // A control gives up on a server after timeouts, which a port without TLS can cause.
+            let control = programs.access.control(service.reloadCommand)
+            return (try? control.certificates(at: probe, like: chain.leaf))?.first?.der == chain.leaf.der
         }
         var found =
             service.listeners ?? [service.probe] + otherAddresses(of: service).compactMap { $0.first(where: serves) }
@@ -104,10 +112,8 @@ extension ProgramServer {
     private func otherAddresses(of service: Service) -> [[TLSProbe]] {
         let sockets = programs.access.sockets()
         let ids = processIDs(of: service, among: sockets)
-        let own = sockets.filter { !$0.processIDs.isDisjoint(with: ids) && $0.port != service.probe.address.port }
-        var ports: Set<UInt16> = []
-        return own.filter { ports.insert($0.port).inserted }.compactMap { SocketAddress("\($0.host):\($0.port)") }.map {
-            address in
+        let own = sockets.filter { !$0.processIDs.isDisjoint(with: ids) }.map { "\($0.host):\($0.port)" }.unique
+        return own.filter { $0 != service.probe.address.text }.compactMap(SocketAddress.init(_:)).map { address in
             let startTLS = service.probe.startTLS ?? ServiceProgram.named(service.program)?.startTLS
             return TLSProbe(address, serverName: service.probe.serverName).variants(with: startTLS)
         }

@@ -87,11 +87,12 @@ package final class ProgramServer: Server {
         return Set((exact.isEmpty ? onPort : exact).flatMap(\.processIDs))
     }
 
-    /// What identifies the present run: its unit's invocation, or else its processes.
+    /// What identifies the present run: its unit's invocation, or else its processes with their start times.
     func currentRun(of service: Service) -> String? {
         if let run = service.currentRun { return run }
         let ids = processIDs(of: service, among: programs.access.sockets())
-        return ids.isEmpty ? nil : ids.sorted().map { String($0) }.joined(separator: " ")
+        return ids.isEmpty
+            ? nil : ids.sorted().map { "\($0)@\(ProcessStatus.startTicks(of: String($0)) ?? 0)" }.joined(separator: " ")
     }
 
     /// Whether the program has started before its variables or settings were written.

@@ -30,7 +30,7 @@ package final class Programs {
     let downloads: ChainDownloads = ChainDownloads()
     private var all: [Service] = []
     /// The configuration files that name the services' certificates or keys.
-    package private(set) lazy var users: FileUsers = Self.users(of: all, below: searchRoot)
+    package private(set) lazy var users: FileUsers = Self.users(of: all, below: searchRoot, instance: instance)
 
     package init(of machine: Machine, _ access: ProgramAccess, leader: @escaping (String) -> InstalledSite?) {
         self.access = access
@@ -42,14 +42,19 @@ package final class Programs {
         synced = machine.state.files.filter { $0.hasPrefix(root + "/") }
     }
 
-    package static func users(of services: [Service], below root: String) -> FileUsers {
+    package /// - Parameter instance: see `Machine`. An NGINX with its own prefix has its neighbors there.
+        static func users(of services: [Service], and others: [String] = [], below root: String, instance: String?)
+        -> FileUsers
+    {
         let links = services.flatMap(\.links)
-        return FileUsers(of: services.map(\.file) + links, below: root, ignoring: links)
+        return FileUsers(
+            of: services.map(\.file) + links + others, below: root,
+            own: instance.map { (Path.parent(of: $0), { [:] }) }, ignoring: links)
     }
 
     /// One server for each program, and one failed entry for each record that cannot be read.
     package func entries() -> [Machine.Entry] {
-        guard let folders = names(in: root) else {
+        guard let folders = Self.names(in: root) else {
             let failure = CommandFailure(.input, "cannot read \(root)", remedy: "Run this command as root.")
             return [.failure(UnreadableServer(ServerName(program: "services"), .checkFailed, failure))]
         }
@@ -68,17 +73,15 @@ package final class Programs {
 
     package func read(_ program: String) -> (services: [Service], failures: [CommandFailure]) {
         let folder = "\(root)/\(program)"
-        guard let names = names(in: folder) else {
+        guard let files = Self.recordFiles(in: folder, synced: synced) else {
             return (
                 [],
                 [CommandFailure(.input, "cannot read the folder \(folder)", remedy: "Move other files out of \(root).")]
             )
         }
-        // A certificate without its record must not be forgotten.
-        let files = (names.map { "\(folder)/\($0)" } + synced.filter { Path.parent(of: $0) == folder })
-            .map { $0.hasSuffix(".pem") ? $0.dropLast("pem".count) + "json" : $0 }.filter { $0.hasSuffix(".json") }
+
         var result: (services: [Service], failures: [CommandFailure]) = ([], [])
-        for file in files.unique.sorted() {
+        for file in files {
             switch Service.read(file, below: root) {
             case .success(let service): if service.nginxConfiguration == instance { result.services.append(service) }
             case .failure(let failure): result.failures.append(failure)
@@ -87,7 +90,22 @@ package final class Programs {
         return result
     }
 
-    private func names(in folder: String) -> [String]? {
+    /// The records that a program's folder should have; nil if it cannot be read.
+    ///
+    /// - Parameter synced: the last sync's files. Like any certificate without its record, these must not be forgotten.
+    static func recordFiles(in folder: String, synced: [String]) -> [String]? {
+        guard let names = names(in: folder) else { return nil }
+        let files = names.map { "\(folder)/\($0)" } + synced.filter { Path.parent(of: $0) == folder }
+        return files.filter { $0.hasSuffix(".pem") || $0.hasSuffix(".json") }.map { $0.replacingSuffix(with: "json") }
+            .unique.sorted()
+    }
+
+    private static func names(in folder: String) -> [String]? {
         PrivateFile.exists(folder) ? try? GivenFile.names(inFolder: folder) : []
     }
+}
+
+extension String {
+    /// The same path with another file extension.
+    func replacingSuffix(with suffix: String) -> String { self[..<(lastIndex(of: ".") ?? endIndex)] + "." + suffix }
 }

@@ -55,7 +55,7 @@ package struct ServiceChange {
                 remedy: "Run `kmsctl nginx adopt` with the server file, and omit --server-file here.")
         }
         let access = try file.map { try ServerAccess($0, after: nil, options) } ?? ServerAccess(options)
-        let site = try site(named: name, chainFile: request.chainFile, access)
+        let site = try site(named: name, chainFile: request.chainFile, for: request.program, access)
         let siblings = services.filter { $0.program == request.program }
         let old = siblings.first { $0.stem == site.stem }
         var service = try kept(old, for: request) ?? plan(request, name: name, site, old: old)
@@ -113,7 +113,9 @@ package struct ServiceChange {
         return service
     }
 
-    private func site(named name: String, chainFile: String?, _ access: ServerAccess) throws -> Followed {
+    private func site(named name: String, chainFile: String?, for program: String, _ access: ServerAccess) throws
+        -> Followed
+    {
         let local = ((try? leaders.certificates(named: name)) ?? []).filter(\.isManaged)
         var found = try local.map { site in
             Followed(
@@ -132,6 +134,9 @@ package struct ServiceChange {
                 return Followed(stem: stem, key: key, slot: access.slot.label, chain: chain)
             }
         }
+        // Of a site's RSA and EC certificates, a repeat means the one that the program has.
+        let served = found.filter { site in services.contains { $0.program == program && $0.stem == site.stem } }
+        if served.count == 1 { found = served }
         guard let site = found.first else {
             throw CommandFailure(
                 .notFound, "this machine sees no site \"\(name)\"",
@@ -166,15 +171,16 @@ package struct ServiceChange {
     package func remove(program given: String, site name: String?, isForced: Bool) throws -> [String] {
         let program = ServiceRequest(program: given).program
         let own = machine.installations.filter { $0.server.label == program }
-        let lost = name == nil ? lostFiles(of: program) : []
+        let lost = name == nil && ServiceProgram.isValid(name: program) ? lostFiles(of: program) : []
         let chosen = try own.named(name.map { [$0] } ?? [], what: "site of \(program)")
         guard !chosen.isEmpty || !lost.isEmpty else {
             throw machine.unreadable.first { $0.name.label == program }?.cause
                 ?? CommandFailure(.notFound, "there is no service \"\(given)\"", remedy: "See `kmsctl service list`.")
         }
         let services = chosen.compactMap(\.service)
-        let search = Programs.users(of: services, below: machine.searchRoot)
-        let users = services.flatMap { search.users(of: $0.file) }.unique
+        let paths = lost.flatMap { [$0, $0.replacingSuffix(with: "key")] } + services.map(\.file)
+        let search = Programs.users(of: services, and: paths, below: machine.searchRoot, instance: machine.instance)
+        let users = paths.flatMap(search.users).unique
         guard users.isEmpty || isForced else {
             throw CommandFailure(
                 .refused, "\(FileUsers.clause(users)) the service's files; nothing was changed",
@@ -185,7 +191,7 @@ package struct ServiceChange {
         let titles = Set(chosen.map(\.title))
         machine.withdraw { $0.service == program && (name == nil || titles.contains($0.name)) }
         machine.state.forget(files: lost)
-        try delete(services)
+        try delete(services, lost: lost)
         if !machine.isInGroup {
             if machine.isDefault, SyncTimer.isEnabled() { try SyncTimer.disable() }
             Output.note("this machine no longer reports. As the administrator, run `kmsctl server remove` for it")
@@ -193,19 +199,18 @@ package struct ServiceChange {
         return services.map(\.host) + lost.map { String($0.fileName.dropLast(".pem".count)) }
     }
 
-    /// The files that the last sync has kept current for the program, and that are gone together with their records.
+    /// The certificate files of the program's services whose records are missing or damaged.
     private func lostFiles(of program: String) -> [String] {
-        let folder = ModuleSettings.serviceFolder(below: machine.searchRoot) + "/" + program
-        return machine.state.files.filter { file in
-            Path.parent(of: file) == folder && !PrivateFile.exists(file)
-                && !PrivateFile.exists(file.dropLast("pem".count) + "json")
-        }
+        let root = ModuleSettings.serviceFolder(below: machine.searchRoot)
+        return Programs.recordFiles(in: "\(root)/\(program)", synced: machine.state.files)?
+            .filter { (try? Service.read($0, below: root).get()) == nil }.map { $0.replacingSuffix(with: "pem") } ?? []
     }
 
     /// The state goes first, because it would take a missing record for a loss.
-    private func delete(_ services: [Service]) throws {
+    private func delete(_ services: [Service], lost: [String] = []) throws {
         machine.state.forget(files: services.map(\.file))
         try machine.state.save()
+        try ServiceFiles.deleteRemains(of: lost)
         for service in services { try ServiceFiles(service: service).delete() }
         machine.reread()
         try machine.forgetSites(besides: machine.isInGroup ? machine.installations.filter(\.usesKMS) : [])

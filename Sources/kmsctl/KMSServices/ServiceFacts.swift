@@ -13,6 +13,8 @@ struct ServiceFacts: ServerFacts {
     var hasFixedCredential: Bool = false
     /// Whether the machine has a credential that sync has yet to give to the program.
     var hasOldCredential: Bool = false
+    /// Whether sync has given it that credential, but no reload has succeeded since.
+    var owesReload: Bool = false
     var sendsOnlyLeaf: Bool = false
     /// See `ServiceFiles.gap`.
     var gap: String?
@@ -29,7 +31,8 @@ struct ServiceFacts: ServerFacts {
             let code: CommandFailure.Code = kind.level == .failure ? .unreachable : .input
             return (kind, CommandFailure(code, cause, remedy: service.isPending && kind != .invalid ? lines : remedy))
         }
-        let check = "See its log. Check the lines that `\(service.command)` prints."
+        let check =
+            "See its log. Check the lines that `\(service.command)` prints. After a change of its address or protocol, repeat that with your options."
         switch rules.seen.served {
         case .pending: return difference(.servicePending, "\(program) does not use the key in the KMS yet", lines)
         case .stopped:
@@ -54,17 +57,24 @@ struct ServiceFacts: ServerFacts {
         func difference(_ kind: FindingKind, _ cause: String, _ remedy: String) -> Difference {
             (kind, CommandFailure(.input, cause, remedy: remedy))
         }
+        if hasOldCredential {
+            return difference(
+                .credentialNotLoaded, "\(program) still has this machine's earlier credential", rules.syncRemedy)
+        }
         if let gap {
-            return difference(.fileMissing, "\(gap) is missing, or \(program) cannot read it", rules.syncRemedy)
+            return difference(
+                .fileMissing, "\(gap) is missing or outdated, or \(program) cannot read it", rules.syncRemedy)
         }
         if service.wasNamed == true, !isNamedInConfiguration {
             return difference(
                 .reverted, "no file under /etc names \(service.certificatePath) any more",
                 "Set the lines that `\(service.command)` prints, or run `kmsctl service remove \(program)`.")
         }
-        if hasOldCredential {
+        if owesReload {
             return difference(
-                .credentialNotLoaded, "\(program) still has this machine's earlier credential", rules.syncRemedy)
+                .credentialNotLoaded, "the reload of \(program) has failed, so it still has the earlier credential",
+                "Make its reload command work, or repeat `kmsctl service add` with another --reload-command. "
+                    + rules.syncRemedy)
         }
         guard needsRestart, !service.isPending else { return nil }
         return ChangedSettings(file: ModuleSettings.path, mayHaveNewCredential: hasFixedCredential).difference(

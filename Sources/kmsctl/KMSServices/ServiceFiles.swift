@@ -153,6 +153,21 @@ struct ServiceFiles {
         else { throw PrivateFile.failure(path) }
     }
 
+    /// Deletes what is left of services without a record, and with the program's last site also its credential.
+    static func deleteRemains(of certificateFiles: [String]) throws {
+        for file in certificateFiles {
+            if Path.link(at: file.replacingSuffix(with: "key")) == file { unlink(file.replacingSuffix(with: "key")) }
+            for path in [file, FileTransaction.backup(of: file), file.replacingSuffix(with: "json")] {
+                _ = try PrivateFile.remove(path)
+            }
+        }
+        guard let folder = certificateFiles.first.map(Path.parent), PrivateFile.exists(folder),
+            Programs.recordFiles(in: folder, synced: []) == []
+        else { return }
+        try FileManager.default.removeItem(atPath: folder)
+        rmdir(Path.parent(of: folder))
+    }
+
     /// Deletes the service's files, and with the program's last site also the shared ones.
     func delete() throws {
         for link in service.links where Path.link(at: link) == service.file { unlink(link) }

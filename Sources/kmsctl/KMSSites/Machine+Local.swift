@@ -4,6 +4,7 @@ import KMSAdmin
 import KMSNginx
 import KMSServices
 import KMSServing
+import KMSSupport
 
 /// The one place that knows every kind of server.
 extension Machine {
@@ -19,10 +20,13 @@ extension Machine {
         with nginx: FoundNginx?, _ settings: MachineSettings, chainURL: String? = nil,
         programs: ProgramAccess = ProgramAccess()
     ) {
-        self.init(
-            settings, instance: nginx?.isDefault == false ? nginx?.path.realPath : nil, option: nginx?.option ?? "",
-            statePrefix: nginx?.pidFile ?? "/run/services"
-        ) { machine in
+        let instance = nginx?.isDefault == false ? nginx?.path.realPath : nil
+        // systemd deletes the runtime directory of a stopped unit.
+        let pidFile = nginx.map(\.pidFile).flatMap {
+            instance != nil || PrivateFile.exists(Path.parent(of: $0)) ? $0 : nil
+        }
+        self.init(settings, instance: instance, option: nginx?.option ?? "", statePrefix: pidFile ?? "/run/services") {
+            machine in
             guard let nginx else { return Programs(of: machine, programs) { _ in nil }.entries() }
             let entry = nginx.server(rereads: machine.isLocked, chainURL: chainURL)
             let server = try? entry.get()

@@ -10,7 +10,7 @@ import tomllib
 from pathlib import Path
 
 import pytest
-from cryptography.hazmat.primitives.serialization import Encoding
+from cryptography.hazmat.primitives.serialization import Encoding, load_pem_private_key
 
 from certificates import HOST
 from processes import Service, clean_environment, free_port, is_listening, output_of, run, wait_until
@@ -122,7 +122,7 @@ SECOND_NAME = "shop.example.com"
 
 @pytest.fixture
 def moved(web, request):
-    """HAProxy serves a site with two names on two ports, with the key in the KMS."""
+    """HAProxy serves a site with two names at two addresses, with the key in the KMS."""
     key_file, certificate = web.pair(HOST, f"{HOST} {SECOND_NAME}")
     web.add_site(HOST, (key_file, certificate))
     web.start()
@@ -132,13 +132,11 @@ def moved(web, request):
     reload = f"kill -USR2 $(cat {haproxy.pid})"
     options = ("--no-timer", "--new-listener", f"--address={haproxy.port}", "--reload-command", reload)
     steps = json.loads(kmsctl(web, "service", "add", "haproxy", *options, "--site", HOST, "--json"))
-    haproxy.file, haproxy.second_port = steps["certificate_file"], free_port()
+    haproxy.file = steps["certificate_file"]
 
     def restart(first="", second=haproxy.file):
         haproxy.stop()
-        haproxy.start(
-            haproxy.file, steps["variables"], f"{first}\n    bind 127.0.0.1:{haproxy.second_port} ssl crt {second}"
-        )
+        haproxy.start(haproxy.file, steps["variables"], f"{first}\n    bind 127.0.0.2:{haproxy.port} ssl crt {second}")
 
     haproxy.restart = restart
     restart()
@@ -160,8 +158,8 @@ def test_each_name_port_and_version_of_a_service(web, moved):
     listed = written(web.folder / "own-list", f"{moved.file} {HOST}\n{names.read_text()}".encode())
     outages = {
         "with TLS 1.2 failed": {"first": " ciphers ECDHE-RSA-AES128-GCM-SHA256"},
-        f"{moved.second_port} for {SECOND_NAME}": {"second": f"{other} crt-list {listed}"},
-        f"{moved.second_port} for {HOST}": {"second": other},
+        f"127.0.0.2:{moved.port} for {SECOND_NAME}": {"second": f"{other} crt-list {listed}"},
+        f"127.0.0.2:{moved.port} for": {"second": other},
     }
     for place, change in outages.items():
         moved.restart(**change)
@@ -183,12 +181,28 @@ def test_each_name_port_and_version_of_a_service(web, moved):
 def test_a_broken_nginx_hides_no_service_and_a_lost_service_is_named(web, moved):
     broken = written(web.root / "sites/broken", b"server {")
     assert state(web) == "ok" and "sites/broken" in web("sync", code=2)
+    _, certificate = web.pair(
+        "next", f"{HOST} {SECOND_NAME}", load_pem_private_key((web.root / f"{HOST}.key").read_bytes(), None)
+    )
+    web.kms.run_kmsctl(
+        "cert", "import", "--site", HOST, "--nginx-conf", web.nginx.configuration, "--file", certificate, "--replace"
+    )
+    web("sync", code=2)
+    assert web.served(port=moved.port).public_bytes(Encoding.PEM) == certificate.read_bytes()
+    Path(moved.file).with_name("openssl.cnf").write_text("")
+    assert state(web, code=2) == "file-missing"
     moved.stop()
     for text in (web("sync", code=3), kmsctl(web, "status", code=2), kms_status(web)):
         assert "sites/broken" in text and "haproxy accepts no connection" in text
-    shutil.rmtree(Path(moved.file).parent)
+    folder = Path(moved.file).parent
+    shutil.move(folder, web.folder / "lost")
     assert "is not kept current" in kmsctl(web, "service", "list", code=2)
-    kmsctl(web, "service", "remove", "haproxy")
+    written(web.settings.with_name("haproxy.cfg"), f"crt {moved.file}".encode())
+    assert "appears to use" in kmsctl(web, "service", "remove", "haproxy", code=1)
+    shutil.move(web.folder / "lost", folder)
+    Path(moved.file).with_suffix(".json").write_text("damaged")
+    kmsctl(web, "service", "remove", "haproxy", "--force")
+    assert not folder.exists()
     broken.unlink()
     assert web("sync") == "" and "haproxy" not in kms_status(web)
 
@@ -221,6 +235,19 @@ def test_a_new_key_in_the_settings_needs_a_restart(web):
     web.nginx.stop()
     web.nginx.start()
     assert failures() == {} and web.uses_kms()
+
+    # No file that NGINX has read shows this change.
+    web.kms.run_kmsctl("app", "create", f"{web.name}-2", "--group", f"{web.name}=SIGN", "--output", web.folder / "key")
+    web.settings.write_text(re.sub(r"(?m)^api_key = .*", 'api_key = "env:OWN_KEY"', new))
+    web.env["OWN_KEY"] = (web.folder / "key").read_text().strip()
+    web.nginx.stop()
+    web.nginx.start()
+    web.kms.run_kmsctl("app", "reset-key", f"{web.name}-2", "--keep-old", "1h", "--output", web.folder / "next")
+    web.env["OWN_KEY"] = (web.folder / "next").read_text().strip()
+    assert "Restart NGINX" in failures()["credential-not-loaded"]
+    web.nginx.stop()
+    web.nginx.start()
+    assert failures() == {}
 
 
 def test_one_file_connects_a_program(kms, binaries, tmp_path):

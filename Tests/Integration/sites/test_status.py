@@ -4,6 +4,7 @@ import json
 import shutil
 
 import pytest
+from cryptography.hazmat.primitives.asymmetric.rsa import generate_private_key
 from fleet import backends
 from managed import pem
 
@@ -134,3 +135,12 @@ def test_a_second_kms_that_is_down(web):
     for command in (["status"], ["site", "list"]):
         result = web.kms.run_kmsctl(*command, check=False)
         assert result.returncode == 2 and nodes[1] in output_of(result)
+
+
+def test_tls_12_needs_ciphers_for_only_one_of_two_certificates(web):
+    (ec_key, ec), (rsa_key, rsa) = web.pair("ec", HOST), web.pair("rsa", HOST, generate_private_key(65537, 2048))
+    more = f"ssl_certificate {rsa}; ssl_certificate_key {rsa_key}; ssl_ciphers ECDHE-RSA-AES128-GCM-SHA256;"
+    web.add_site(HOST, (ec_key, ec), more)
+    web.start()
+    web.adopt(web.enroll())
+    assert web("sync") == ""

@@ -60,7 +60,7 @@ extension Diagnosis {
         // After a failed step, these would only show its effect.
         if isInUse, failure == nil, isRequested || geteuid() == 0 {
             show(survey.testStarts())
-            if isManaged { show(survey.kmsFindings()) }
+            show(survey.kmsFindings().filter { isManaged || $0.kind == .credentialNotLoaded })
         }
         if quickOnly > 0 { skip(.site, slot: nil, "no time was left for the handshakes of \(quickOnly) certificates") }
     }

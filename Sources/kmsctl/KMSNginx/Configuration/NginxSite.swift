@@ -19,6 +19,8 @@ package struct NginxSite {
     package let patterns: [String]
     /// False for a block that only inherits its certificate, and serves plain HTTP.
     package fileprivate(set) var acceptsTLS: Bool = true
+    /// Whether it serves clients although no handshake of kmsctl can succeed: by STARTTLS, or behind `deny all`.
+    fileprivate(set) var refusesLocalHandshakes: Bool = false
     fileprivate var listeners: [Listener] = []
     /// The addresses with one of its ports on which only other blocks listen, although it means to serve all addresses.
     fileprivate var missedListeners: [(address: String, listener: Listener)] = []
@@ -123,7 +125,15 @@ extension NginxConfiguration {
             if httpServers.contains(index), block.directives["listen"]?.joined().contains("quic") != true {
                 site.acceptsTLS = listens(index).contains { parameters[$0.address]?.contains("ssl") == true }
             }
-            let addresses = listens(index).map(\.address).filter(tlsAddresses.contains)
+            // In `stream`, `deny` applies before the handshake.
+            let allowsLoopback = values(of: "allow", in: block).contains {
+                $0 == "all" || $0 == "127.0.0.1" || $0.hasPrefix("127.0.0.0/")
+            }
+            let isClosed =
+                !httpServers.contains(index) && values(of: "deny", in: block).contains("all") && !allowsLoopback
+            site.refusesLocalHandshakes =
+                isClosed || values(of: "starttls", in: block).contains { $0.lowercased() != "off" }
+            let addresses = isClosed ? [] : listens(index).map(\.address).filter(tlsAddresses.contains)
             site.listeners = addresses.compactMap { address in
                 listener(
                     at: address, isDefault: defaults[address] == index,

@@ -162,7 +162,9 @@ package struct SiteList: Codable {
         else {
             throw CommandFailure(
                 .input, "\(path) is damaged, or was written by a newer kmsctl",
-                remedy: "Restore it from a backup, or upgrade kmsctl. Otherwise delete it, and adopt the sites again.")
+                remedy:
+                    "Restore it from a backup, or upgrade kmsctl. Otherwise delete it, and adopt the sites again, which then have no `--undo`."
+            )
         }
         self = list
     }

@@ -27,7 +27,9 @@ package enum FoundNginx {
             guard given == nil || pid != nil || directives.contains(where: { $0.name == "events" }) else { throw error }
             let defaults = NginxConfiguration()
             let pidFile = pid.map { defaults.resolveInPrefix($0.value) } ?? defaults.pidFile
-            self = .unreadable(path: path, pidFile: pidFile, cause: CommandFailure(error))
+            var cause = CommandFailure(error)
+            if geteuid() == 0, PrivateFile.isMissingOrEmpty(path) { cause.remedy = "Restore that file." }
+            self = .unreadable(path: path, pidFile: pidFile, cause: cause)
         }
     }
 

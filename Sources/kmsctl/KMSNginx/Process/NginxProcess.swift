@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import Glibc
+import KMSServing
 import KMSSupport
 
 /// The master process of a running NGINX.
@@ -26,7 +27,7 @@ package struct NginxProcess {
         let isEmulated = master.contains("qemu") && master.contains("nginx") && !master.hasPrefix("nginx: ")
         return Set(
             processes.filter { process in
-                guard statusField(4, of: process) == String(pid) else { return false }
+                guard ProcessStatus.field(4, of: process) == String(pid) else { return false }
                 let title = String(decoding: read(process, "cmdline"), as: UTF8.self)
                 return isEmulated || (title.contains("worker process") && !title.contains("shutting down"))
             })
@@ -38,7 +39,7 @@ package struct NginxProcess {
     var startTime: Double? { startTime(ofOldest: [String(pid)]) }
 
     private func startTime(ofOldest processes: Set<String>) -> Double? {
-        guard let ticks = processes.compactMap({ statusField(22, of: $0).flatMap(Double.init) }).min() else {
+        guard let ticks = processes.compactMap(ProcessStatus.startTicks).min() else {
             return nil
         }
         var now = timespec()
@@ -69,12 +70,6 @@ package struct NginxProcess {
     private var mappedLibraries: [String] {
         let mappings = String(decoding: read(String(pid), "maps"), as: UTF8.self).split(separator: "\n")
         return mappings.map { String($0.drop { $0 != "/" }) }.filter { $0.fileName.contains(".so") }.unique
-    }
-
-    /// A field of /proc/PID/stat, numbered as in proc(5). The second one is a name in parentheses.
-    private func statusField(_ number: Int, of process: String) -> String? {
-        let fields = read(process, "stat").split { $0 == UInt8(ascii: ")") }.last?.split { $0 == UInt8(ascii: " ") }
-        return fields?.dropFirst(number - 3).first.map { String(decoding: $0, as: UTF8.self) }
     }
 
     private func read(_ process: String, _ name: String) -> [UInt8] {

@@ -112,7 +112,7 @@ struct BlockRules {
                 CommandFailure(
                     .unreachable, cause,
                     remedy:
-                        "Reload NGINX. If that does not help, see its error log, and the other steps of `kmsctl doctor`."
+                        "Reload NGINX, or restart it after a new API key. If that does not help, see its error log, and the other steps of `kmsctl doctor`."
                 )
             )
         case .served, .unknown, .stopped, .unused, .pending: return nil

@@ -80,7 +80,9 @@ extension NginxServer {
             seen.target = blocks.lazy.compactMap { $0.probe(for: installed) }.first
             facts.isUnselectable = seen.target == nil
         }
-        if seen.target == nil, isRunning, hasLostTarget(&seen) { return }
+        if seen.target == nil, !blocks.contains(where: \.refusesLocalHandshakes), isRunning, hasLostTarget(&seen) {
+            return
+        }
         guard depth == .full, let chain = try? observer.chain(in: site.certificateFile) else {
             if !isRunning { seen.served = .nginxStopped }
             if isRunning, inventory.uses.awaitsReload(site.certificateFile) { seen.served = .keyNotLoaded }

@@ -36,7 +36,14 @@ package final class Machine {
     }
 
     private var entries: [Entry] {
-        let entries = knownEntries ?? read(self)
+        if let knownEntries { return knownEntries }
+        let entries = read(self).map { entry in
+            entry.mapError { failure in
+                var server = failure
+                server.hasSites = server.hasSites || state.hasSites(of: server.name)
+                return server
+            }
+        }
         knownEntries = entries
         return entries
     }
@@ -45,7 +52,10 @@ package final class Machine {
     package var unreadable: [UnreadableServer] {
         entries.compactMap { if case .failure(let entry) = $0 { entry } else { nil } }
     }
+    /// Those that fail a sync. A server that has never had a site in the KMS does not, beside another one.
+    package var failedServers: [UnreadableServer] { unreadable.filter { $0.hasSites || servers.isEmpty } }
     package var installations: [InstalledSite] { servers.flatMap(\.installations) }
+    var stateDirectory: String { Path.parent(of: statePrefix) }
     package var isEmpty: Bool { entries.isEmpty }
     /// Whether the timer syncs it.
     package var isDefault: Bool { instance == nil }
@@ -78,7 +88,7 @@ package final class Machine {
 
     /// Excludes other commands that change its servers. `body` sees the machine as they have left it.
     package func whileLocked<Value>(_ body: () throws -> Value) throws -> Value {
-        let directory = Path.parent(of: statePrefix)
+        let directory = stateDirectory
         guard access(directory, W_OK) == 0 else {
             throw CommandFailure(.input, "cannot write to \(directory)", remedy: "Run this command as root.")
         }

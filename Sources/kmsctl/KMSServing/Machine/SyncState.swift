@@ -37,6 +37,8 @@ package final class SyncState: Codable {
 
     package struct Entry: Codable {
         package var server: String?
+        /// Nil unless it is managed.
+        var name: String?
         var checkedAtCA: Int64 = 0
         var caOutageStart: Int64?
         /// The step that failed in the last run.
@@ -94,7 +96,9 @@ package final class SyncState: Codable {
     /// The certificate files of the managed sites.
     package var files: [String] { sites.keys.filter { $0.hasPrefix("/") } }
 
-    package func targets(of server: ServerName) -> [TLSProbe] {
+    package func hasSites(of server: ServerName) -> Bool { sites.values.contains { $0.server == server.text } }
+
+    func targets(of server: ServerName) -> [TLSProbe] {
         sites.filter { $0.value.server == server.text }.sorted { $0.key < $1.key }.compactMap(\.value.target)
     }
 
@@ -126,21 +130,31 @@ package final class SyncState: Codable {
         self[status.site] = entry
     }
 
-    /// Forgets all other sites, except those of these servers, and writes the metrics of the remaining ones.
-    package func keep(_ all: [InstalledSite], andSitesOf servers: [ServerName] = []) throws {
+    /// Forgets all other sites, except those of these servers.
+    package func keep(_ all: [InstalledSite], andSitesOf servers: [ServerName] = []) {
         var kept = sites.filter { _, entry in servers.contains { $0.text == entry.server } }
         for site in all {
             var entry = self[site]
             entry.server = site.server.text
+            entry.name = site.isManaged ? site.name : nil
             kept[Self.key(of: site)] = entry
         }
         sites = kept
+    }
+
+    /// The state is first, so that a failure of the metrics loses nothing. A site that is not among these has failed.
+    func save(withMetricsOf all: [InstalledSite]) throws {
+        try save()
         guard let metricsFile else { return }
         guard !sites.isEmpty else { return _ = try PrivateFile.remove(metricsFile) }
-        // Without an unreadable server's sites, the metrics would look healthy. Old ones raise their own alert.
-        guard servers.isEmpty else { return }
-        try RunMetrics.write(all.filter(\.isManaged).flatMap(metrics), to: metricsFile)
+        let known = Set(all.map(Self.key))
+        let unreadable = sites.filter { !known.contains($0.key) }.sorted { $0.key < $1.key }.compactMap { _, entry in
+            entry.name.map { RunMetrics("kms_deploy", key: $0, isSuccess: false, validity: entry.servedValidity) }
+        }
+        try RunMetrics.write(all.filter(\.isManaged).flatMap(metrics) + unreadable, to: metricsFile)
     }
+
+    var isEmpty: Bool { sites.isEmpty }
 
     package func forget(files: [String]) {
         for file in files { sites[file] = nil }
@@ -149,13 +163,6 @@ package final class SyncState: Codable {
     package func save() throws {
         guard !sites.isEmpty || run != nil else { return _ = try PrivateFile.remove(path) }
         try PrivateFile.replace(path, with: Array(JSONEncoder().encode(self)), mode: 0o600)
-    }
-
-    /// Completes a command that has removed sites. Without a remaining one, nothing stays.
-    package func save(remaining: [InstalledSite], andSitesOf servers: [ServerName]) throws {
-        try keep(remaining, andSitesOf: servers)
-        if sites.isEmpty { run = nil }
-        try save()
     }
 
     private func metrics(of site: InstalledSite) -> [RunMetrics] {

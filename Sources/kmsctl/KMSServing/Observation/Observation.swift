@@ -57,6 +57,13 @@ package struct Observation {
         case doubtful(String)
     }
 
+    struct ListenerFault {
+        let cause: String
+        /// Whether the server has refused a client with only TLS 1.2.
+        var isOfVersion: Bool = false
+        var isTimeout: Bool = false
+    }
+
     /// Seconds since 1970.
     package let now: Int64
 
@@ -86,7 +93,7 @@ package struct Observation {
     // The running server.
     package var served: Served = .unknown("no handshake was made")
     /// Why another address, name or protocol version does not get the site.
-    var listenerFault: (probe: TLSProbe, cause: String)?
+    var listenerFault: ListenerFault?
     /// Whether the server has not run since its adoption.
     package var awaitsFirstStart: Bool = false
     /// The target of the handshake, if there was one.

@@ -11,7 +11,9 @@ extension Observer {
     package func check(_ sites: [InstalledSite], milliseconds: Int?) -> (statuses: [SiteStatus], quickOnly: Int) {
         guard let milliseconds else { return (sites.map { status(of: $0, .full) }, 0) }
         var statuses = sites.map { status(of: $0, .quick) }
-        let deadline = Deadline(milliseconds: milliseconds)
+        // The wait for one server must not cost the others their handshakes.
+        func workTime() -> UInt64 { Deadline.now &- (restartWait?.total ?? 0) }
+        let end = workTime() + UInt64(max(0, milliseconds)) * 1_000_000
         let candidates = sites.indices.filter { sites[$0].usesKMS && !lacksEveryKMS(statuses[$0]) }
         let bySuspicion = Dictionary(grouping: candidates) { statuses[$0].isSuspect }
         var remaining = ((bySuspicion[true] ?? []) + (bySuspicion[false] ?? []))[...]
@@ -19,7 +21,7 @@ extension Observer {
         // A small server gets the same result on a slow machine, unless its handshakes hang.
         var hasFailure = false
         var mayOverlap = true
-        while !remaining.isEmpty, !deadline.isOver || (count < Self.minFullChecks && !hasFailure) {
+        while !remaining.isEmpty, workTime() < end || (count < Self.minFullChecks && !hasFailure) {
             // The first handshake is alone, because a frozen server would let all of them wait.
             let batch = remaining.prefix(count > 0 && mayOverlap ? Self.concurrentHandshakes : 1)
             remaining.removeFirst(batch.count)

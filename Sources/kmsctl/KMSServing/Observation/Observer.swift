@@ -23,11 +23,12 @@ package final class Observer {
     var formerKeys: FormerKeys
     /// Without them, the schedule is not checked.
     package var timers: Timers?
-    /// How many more handshakes it may make at other listeners than each site's first.
-    var spareHandshakes: Int = 0
+    /// How many handshakes each server may get at other listeners than each site's first, and how many it has had.
+    var listenerLimit: Int = 0
+    var listenerChecks: [ServerName: Int] = [:]
     /// Without it, a stopped server is reported at the first look.
     var restartWait: RestartWait?
-    private(set) lazy var siteCount: Int = machine.installations.count
+
     private(set) lazy var hasLostSettings: Bool = machine.connection.map(ModuleSettings.hasLostParts) ?? false
     private var slots: [String?: SlotView] = [:]
     /// Parsing a certificate is the largest cost of a site.

@@ -15,6 +15,9 @@ final class RestartWait {
     private var stopped: Set<ServerName> = []
     private var retried: Set<ServerName> = []
 
+    /// How long it has paused, in nanoseconds.
+    private(set) var total: UInt64 = 0
+
     init?(seconds: Int) {
         guard seconds > 0 else { return nil }
         self.seconds = seconds
@@ -26,6 +29,7 @@ final class RestartWait {
         let isKnown = outages.contains { $0.rawValue == seen.attempts.state }
         guard !isKnown, !seen.awaitsFirstStart, mayReturn(server, seen.served) else { return false }
         Gate.pause(milliseconds: 250)
+        total += 250_000_000
         return true
     }
 

@@ -140,12 +140,12 @@ package struct SiteRules {
 
     /// No step of sync repairs this.
     private func otherListener() -> Difference? {
-        guard let (probe, cause) = seen.listenerFault else { return nil }
+        guard let fault = seen.listenerFault else { return nil }
         let ciphers =
             "Give \(site.server.text) ciphers for this type of key, such as ECDHE-ECDSA-AES128-GCM-SHA256 for an EC key, and reload it."
         return (
             .notServed,
-            CommandFailure(.unreachable, cause, remedy: probe.isLimitedToTLS12 ? ciphers : advice(on: .listener))
+            CommandFailure(.unreachable, fault.cause, remedy: fault.isOfVersion ? ciphers : advice(on: .listener))
         )
     }
 
@@ -183,10 +183,13 @@ package struct SiteRules {
 
     private func formerKey() -> Difference? {
         guard seen.hasFormerKey else { return nil }
+        let stolen = "If the key was stolen, add --compromised --again."
         let remedy =
-            site.isRenewedBySync
-            ? "Run `kmsctl site rotate \(siteArgument)`. If the key was stolen, see emergencies.md."
-            : "On the renewer, run `kmsctl site rotate \(keyName.shellWord)`. If the key was stolen, add --compromised --again."
+            switch site.renewedBy {
+            case .sync: "Run `kmsctl site rotate \(siteArgument)`. If the key was stolen, see emergencies.md."
+            case .manual: "As the administrator, run `kmsctl site rotate \(keyName.shellWord) --csr FILE`. \(stolen)"
+            default: "On the renewer, run `kmsctl site rotate \(keyName.shellWord)`. \(stolen)"
+            }
         return finding(
             .formerKey, .data, "the site has returned to a replaced key, because the KMS has lost the newer one", remedy
         )

@@ -6,6 +6,7 @@ import KMSClient
 import KMSFleet
 import KMSHealth
 import KMSRenewal
+import KMSSupport
 import OpenSSLCrypto
 
 /// The one look at a machine's servers, for status, doctor, `nginx status`, `nginx check`, `service list` and sync's report.
@@ -39,6 +40,7 @@ package struct Survey {
     package private(set) var quickOnly: Int = 0
     package let unreadable: [UnreadableServer]
     private let servers: [any Server]
+    private let start: UInt64 = Deadline.now
     package let observer: Observer
     private var machine: Machine { observer.machine }
     private var now: Int64 { observer.host.rules.now }
@@ -68,7 +70,7 @@ package struct Survey {
         if case .signature = depth {
         } else {
             observer.timers = Timers()
-            observer.spareHandshakes = Observer.maxSpareHandshakes
+            observer.listenerLimit = milliseconds == nil ? .max : Observer.routineListenerLimit
         }
         (statuses, quickOnly) = observer.check(sites, milliseconds: milliseconds)
     }
@@ -78,7 +80,7 @@ package struct Survey {
         self.observer = observer
         self.statuses = statuses
         servers = observer.machine.servers
-        unreadable = observer.machine.unreadable
+        unreadable = observer.machine.failedServers
     }
 
     /// Whether the machine has no TLS site, and belongs to no group.
@@ -123,7 +125,7 @@ package struct Survey {
     /// The probes that need no KMS.
     package func probeServers(isThorough: Bool) -> MachineFacts {
         var facts = MachineFacts()
-        for directory in servers.map(\.directory).unique { facts.probeDisk(of: directory) }
+        for directory in (servers.map(\.directory) + [machine.stateDirectory]).unique { facts.probeDisk(of: directory) }
         facts.addIssuerDates(of: statuses, in: observer.host.rules.context)
         facts.servers = servers.flatMap { $0.findings(about: statuses(of: $0), by: observer, isThorough: isThorough) }
         return facts
@@ -184,11 +186,11 @@ package struct Survey {
         }
     }
 
-    /// What each slot's kmsd says about its backups and its next start.
+    /// What each slot's kmsd says about its backups, its next start, and a replaced API key.
     package func kmsFindings() -> [Finding] {
         slots.flatMap { slot, _ in
             do {
-                return try slot.kms().backupFindings(slot.objects())
+                return try slot.kms().backupFindings(slot.objects(), handshakesSince: start)
             } catch {
                 return [.unknown(.backup, "the KMS could not be asked: \(CommandFailure(error).message)")]
             }

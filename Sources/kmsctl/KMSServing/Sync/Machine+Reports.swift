@@ -43,6 +43,8 @@ extension Machine {
     package func forgetSites(besides remaining: [InstalledSite]) throws {
         var formerKeys = FormerKeys(self)
         if unreadable.isEmpty { try formerKeys.keep(forSites: remaining) }
-        try state.save(remaining: remaining, andSitesOf: unreadable.filter(\.hasSites).map(\.name))
+        state.keep(remaining, andSitesOf: unreadable.filter(\.hasSites).map(\.name))
+        if state.isEmpty { state.run = nil }
+        try state.save(withMetricsOf: remaining)
     }
 }

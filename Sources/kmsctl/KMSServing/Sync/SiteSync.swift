@@ -66,6 +66,8 @@ package final class SiteSync {
     /// The files of the servers' configurations that the run has changed.
     package var configuredFiles: [String] = []
     package var outcomes: [Outcome] = []
+    /// What a server could not prepare for single sites, by their names.
+    package var obstacles: [String: CommandFailure] = [:]
     package let observer: Observer
     package let options: Options
     /// Later renewals wait for the next run, so that the finished ones are deployed.
@@ -79,7 +81,9 @@ package final class SiteSync {
     package init(_ machine: Machine, options: Options) {
         observer = Observer(machine)
         self.options = options
-        if options.ordersCertificates { observer.spareHandshakes = Observer.maxSpareHandshakes }
+        if options.ordersCertificates {
+            observer.listenerLimit = options.checksAll ? .max : Observer.routineListenerLimit
+        }
         if options.coversGroup, !options.isAdoption {
             observer.restartWait = RestartWait(seconds: machine.settings.restartSeconds)
         }
@@ -89,7 +93,7 @@ package final class SiteSync {
     package func plan(_ sites: [InstalledSite]) throws -> [(status: SiteStatus, steps: [SiteStep])] {
         try checkRequest(for: sites)
         for server in machine.servers { _ = try observe(chosen(among: sites, of: server), of: server) }
-        failure = machine.unreadable.first?.cause
+        failure = machine.failedServers.first?.cause
         return try outcomes.map(\.status).map { status in
             if let failure = options.renewal.droppedNames(of: status.observation.storedChain) { throw failure }
             let certified = Set(options.renewal.names.isEmpty ? [] : status.observation.storedChain?.names ?? [])
@@ -113,15 +117,15 @@ package final class SiteSync {
         var reporter = SyncReporter(observer: observer, failure: failure)
         if options.coversGroup { reporter.start = testStarts() }
         let others = options.coversGroup ? observeOtherSites() : []
+        remember()
+        if options.coversGroup { reporter.send(outcomes.map(\.status), others: others) }
         do {
-            try remember()
-            if options.coversGroup { reporter.send(outcomes.map(\.status), others: others) }
-            try record.save()
+            try record.save(withMetricsOf: machine.installations)
         } catch {
             if options.coversGroup { machine.report(Finding(.runFailed, error)) }
             throw error
         }
-        failure = machine.unreadable.first?.cause ?? failure
+        failure = machine.failedServers.first?.cause ?? failure
         return outcomes
     }
 
@@ -158,6 +162,11 @@ package final class SiteSync {
                 if outcome.site.isRenewedBySync { updateStore(of: outcome, at: server) }
             }
             preparation.map(fail)
+            for outcome in own {
+                guard let obstacle = obstacles[outcome.site.name] else { continue }
+                self.fail(outcome, at: .deploy, obstacle)
+                self.fail(with: obstacle)
+            }
             try update(server, for: own)
             try server.record(own, in: self)
         } catch {
@@ -294,7 +303,7 @@ package final class SiteSync {
         return result
     }
 
-    private func remember() throws {
+    private func remember() {
         for outcome in outcomes { record.remember(outcome.status, outcome.depth) }
         let lastFile = record.metricsFile.flatMap { PrivateFile.exists($0) ? $0 : nil }
         record.metricsFile = options.metricsFile.map(Target.absolute) ?? lastFile
@@ -303,6 +312,6 @@ package final class SiteSync {
             record.turn = (record.turn ?? 0) &+ 1
         }
         let sites = machine.isInGroup ? machine.installations.filter(\.usesKMS) : []
-        try record.keep(sites, andSitesOf: machine.unreadable.filter(\.hasSites).map(\.name))
+        record.keep(sites, andSitesOf: machine.unreadable.filter(\.hasSites).map(\.name))
     }
 }

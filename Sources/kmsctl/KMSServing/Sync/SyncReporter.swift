@@ -22,11 +22,13 @@ struct SyncReporter {
     /// - Parameter others: the sites that the run has only observed.
     func send(_ statuses: [SiteStatus], others: [SiteStatus]) {
         let slots = reportedSlots
+        // A slot that the sites have left must not get its old rows again.
+        machine.state.reports?.removeAll { last in !slots.contains { $0 === observer.slot(labeled: last.slot) } }
         guard !slots.isEmpty else { return }
         var record = machine.state.run ?? RunRecord()
         defer { machine.state.run = record }
         let causes = [
-            failure, machine.unreadable.first?.cause, statuses.first(where: \.isBroken)?.problem, startFailure,
+            failure, machine.failedServers.first?.cause, statuses.first(where: \.isBroken)?.problem, startFailure,
         ]
         record.end(machine.syncCommand, with: causes.compactMap(\.self).first, isRechecked: failure == nil, at: now)
         // An adoption has no access to the other endpoints.
@@ -87,7 +89,7 @@ struct SyncReporter {
             all.filter { !$0.site.isManaged && $0.site.usesKMS }.map(\.observation.installed?.publicKeyDigest))
         for server in machine.servers { server.complete(&report, for: slot, by: observer) }
         let last = machine.lastReports.first { observer.slot(labeled: $0.slot) === slot }?.content
-        for server in machine.unreadable {
+        for server in machine.failedServers {
             if server.kind == .startFails { report.starts = false }
             if let last {
                 report.keep(server.name, from: last)

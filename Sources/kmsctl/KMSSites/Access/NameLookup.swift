@@ -60,7 +60,16 @@ package struct NameLookup {
             guard nginxConf != nil || NginxProgram() != nil else {
                 throw CommandFailure(.notFound, "there is no site \"\(name)\"", remedy: "This machine has no NGINX.")
             }
-            let nginx = try LocalNginx(path: nginxConf)
+            let found = try FoundNginx(path: nginxConf)
+            // The KMS has the chain of every site that NGINX neither renews nor fetches.
+            if case .unreadable(_, _, let cause)? = found, let directory = found?.directory, effect != .stop,
+                !onlyLocal,
+                (try? SiteList(inDirectory: directory))?.sites.allSatisfy({ $0.renewal == nil && $0.chainURL == nil })
+                    == true
+            {
+                return try storedSites(named: name, localFailure: cause)
+            }
+            let nginx = try found?.get() ?? LocalNginx(path: nil)
             return try Inventory(nginx).sites(named: name).map { .local($0, nginx) }
         } catch let failure as CommandFailure where failure.code == .notFound && !onlyLocal {
             return try storedSites(named: name, localFailure: failure)

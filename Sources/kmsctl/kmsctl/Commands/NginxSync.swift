@@ -73,7 +73,7 @@ struct NginxSync: ParsableCommand {
             guard let failure = sync.failure else { return try result.get() }
             // A site's failure can be the effect of the run's, but not of another server that cannot be read.
             if case .failure(let error) = result {
-                if !machine.unreadable.isEmpty { Output.report(failure, asJSON: options.json) }
+                if !machine.failedServers.isEmpty { Output.report(failure, asJSON: options.json) }
                 throw error
             }
             throw failure

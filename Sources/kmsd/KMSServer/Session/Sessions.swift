@@ -150,6 +150,14 @@ package final class Sessions: Sendable {
         }
     }
 
+    /// The time since a session of this credential was last used; nil if it has none.
+    func idleTime(of credential: CredentialTag) -> Duration? {
+        let lastUse = state.withLock {
+            $0.sessions.values.lazy.filter { $0.credential == credential }.map(\.lastUse).max()
+        }
+        return lastUse.map { now() - $0 }
+    }
+
     /// Gives a session a new token. This is one step, so that a session that is revoked concurrently does not survive.
     ///
     /// - Returns: nil if the session has ended.

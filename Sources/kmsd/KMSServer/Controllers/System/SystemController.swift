@@ -28,6 +28,7 @@ struct SystemController {
             }
             try FileLimit.requireSpareDescriptors()
             if core.forwarder.withLock({ $0 })?.status.stall != nil { backup.isForwardingStalled = true }
+            if case .app(let app) = principal { backup.replacedKey = use(ofReplacedKey: app.previous) }
             guard case .user = principal else {
                 // A user logs in to a standby on purpose.
                 if core.isStandby.withLock({ $0 }) { backup.isStandby = true }
@@ -36,5 +37,11 @@ struct SystemController {
             backup.allFindings = KMSRules.findings(backup, keys: newerKeys, at: Timestamp.now.seconds)
             return try .json(backup)
         }
+    }
+
+    private func use(ofReplacedKey previous: AppRecord.PreviousSecret?) -> LastBackup.ReplacedKey? {
+        guard let previous, previous.until > .now, let idle = core.sessions.idleTime(of: CredentialTag(previous.hash))
+        else { return nil }
+        return LastBackup.ReplacedKey(validUntil: previous.until, idleMilliseconds: Int(idle / .milliseconds(1)))
     }
 }
