@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+import Glibc
 import KMSFleet
 import KMSServing
 import TestSupport
@@ -74,6 +75,7 @@ struct ListenerTests {
     func aBlockThatRefusesLocalHandshakesIsNoOutage(start: String) throws {
         try server.sync()
         try server.replace("http { server { listen 127.0.0.1:1 ssl;", with: start)
+        try server.write("\(getpid())", to: "pid")
         server.intercept = { _ in .init(reason: "unexpected eof while reading") }
         #expect(try server.sync().failure == nil && !server.status().observation.hasSigned)
     }

@@ -42,7 +42,8 @@ def test_handshakes_take_turns_and_a_shared_failure_shows_at_once(web):
     adopt(web, *(f"site{number}.example.com" for number in range(20)))
     before = web.backend.signatures()
     web("sync")
-    assert 10 <= web.backend.signatures() - before <= 16
+    # Each site whose turn it is gets a handshake with TLS 1.2 too.
+    assert 2 * 10 <= web.backend.signatures() - before <= 2 * 16
     web.kms.run_kmsctl("app", "update", web.name, "--group", f"{web.name}=VERIFY")
     web("sync", code=3)
     (serving,) = json.loads(web.kms.run_kmsctl("server", "list", web.name, "--json").stdout)[0]["hosts"]

@@ -179,14 +179,13 @@ def test_each_name_port_and_version_of_a_service(web, moved):
 
 @pytest.mark.parametrize("backend", ["fortanix"], indirect=True)
 def test_a_broken_nginx_hides_no_service_and_a_lost_service_is_named(web, moved):
+    key = web.sites()[0]["key"]
     broken = written(web.root / "sites/broken", b"server {")
     assert state(web) == "ok" and "sites/broken" in web("sync", code=2)
     _, certificate = web.pair(
         "next", f"{HOST} {SECOND_NAME}", load_pem_private_key((web.root / f"{HOST}.key").read_bytes(), None)
     )
-    web.kms.run_kmsctl(
-        "cert", "import", "--site", HOST, "--nginx-conf", web.nginx.configuration, "--file", certificate, "--replace"
-    )
+    web.kms.run_kmsctl("cert", "import", "--site", key, "--file", certificate, "--replace")
     web("sync", code=2)
     assert web.served(port=moved.port).public_bytes(Encoding.PEM) == certificate.read_bytes()
     Path(moved.file).with_name("openssl.cnf").write_text("")
@@ -204,7 +203,7 @@ def test_a_broken_nginx_hides_no_service_and_a_lost_service_is_named(web, moved)
     kmsctl(web, "service", "remove", "haproxy", "--force")
     assert not folder.exists()
     broken.unlink()
-    assert web("sync") == "" and "haproxy" not in kms_status(web)
+    assert "certificate deployed" in web("sync") and "haproxy" not in kms_status(web)
 
 
 @pytest.mark.parametrize("backend", ["fortanix"], indirect=True)
@@ -237,7 +236,8 @@ def test_a_new_key_in_the_settings_needs_a_restart(web):
     assert failures() == {} and web.uses_kms()
 
     # No file that NGINX has read shows this change.
-    web.kms.run_kmsctl("app", "create", f"{web.name}-2", "--group", f"{web.name}=SIGN", "--output", web.folder / "key")
+    web.kms.run_kmsctl("app", "create", f"{web.name}-2", "--group", f"{web.name}=SIGN")
+    web.kms.run_kmsctl("app", "show-key", f"{web.name}-2", "--output", web.folder / "key")
     web.settings.write_text(re.sub(r"(?m)^api_key = .*", 'api_key = "env:OWN_KEY"', new))
     web.env["OWN_KEY"] = (web.folder / "key").read_text().strip()
     web.nginx.stop()

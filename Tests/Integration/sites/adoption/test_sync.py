@@ -57,8 +57,8 @@ def test_the_life_of_two_sites(web, pebble):
     web("sync")
     before = web.requests()
     assert web("sync") == ""
-    # The login, the listing, the group, the version, a handshake's signature, the report and the logout.
-    assert web.requests() == before + 7
+    # The login, the listing, the group, the version, a signature for each TLS version, the report and the logout.
+    assert web.requests() == before + 8
     files[0].unlink()
     web("remove", HOST, "--yes")
     assert not metrics.exists() and not (web.root / "kms").exists()
