@@ -83,6 +83,8 @@ struct MachineTests {
         _ = try web.sync()
         (web.kms.versions, web.kms.stored) = backup
         _ = try web.sync()
+        // Only NGINX's file remembers the key, as after 0.6.0.
+        try FileManager.default.removeItem(atPath: program.folder + "/former-keys")
         let record = URL(filePath: program.folder + "/www.json")
         let content = try Data(contentsOf: record)
         try Data().write(to: record)
