@@ -13,8 +13,17 @@ extension NginxFacts {
     package mutating func probeSettings(_ settings: Configuration, _ nginx: NginxConfiguration) {
         guard nginx.runsWithOtherSettings(than: settings.digest), let loaded = LoadedState(nginx) else { return }
         let hasNewFile = settings.slots.compactMap(\.credentialFile).contains(where: loaded.hasChangedSinceStart)
-        changedSettings = ChangedSettings(
-            file: settings.source, mayHaveNewCredential: settings.hasFixedCredential || hasNewFile)
+        let mayDiffer = (settings.hasFixedCredential || hasNewFile) && !Self.runsWithDefaultSettings(nginx)
+        changedSettings = ChangedSettings(file: settings.source, mayHaveNewCredential: mayDiffer)
+    }
+
+    /// If so, a file that a variable names is only being tried out, as before a move to another KMS.
+    private static func runsWithDefaultSettings(_ nginx: NginxConfiguration) -> Bool {
+        let settings = try? Configuration.load(in: try? ToolContext.get()) {
+            Configuration.pathVariables.contains($0) ? nil : Environment.value($0)
+        }
+        guard let digest = settings?.digest, digest.path != nil else { return false }
+        return !nginx.runsWithOtherSettings(than: digest)
     }
 
     mutating func probeCredentialFiles(of settings: Configuration, _ nginx: NginxConfiguration) {

@@ -30,7 +30,13 @@ def test_a_service_is_kept_renewed_and_removed(server, sample):
     web, port = server
     with running_haproxy(web, port):
         before = web.snapshot()
-        assert web("sync") == "" and web.snapshot() == before
+        assert web("sync") == ""
+        # The first run adds the listeners to the service's record, and changes nothing else.
+        after = web.snapshot()
+        (record,) = [path for path in before | after if before.get(path) != after.get(path)]
+        old, new = (json.loads(files[record][2]) for files in (before, after))
+        assert new.pop("listeners") and new == old
+        assert web("sync") == "" and web.snapshot() == after
         assert service_states(web) == ["ok"] and web.uses_kms(SITE, port)
         old = web.served(SITE, port)
         assert f"{old.serial_number:X}" == sample["served"]

@@ -273,6 +273,7 @@ def test_systemd_retries_only_a_start_that_lacks_the_kms(healthy):
         web.shell("systemctl restart nginx || :; sleep 100; ! systemctl is-failed nginx")
     finally:
         kms.shell("systemctl start kmsd")
+        healthy.log_in()
     wait_until(lambda: works(healthy, OWN), "NGINX's start")
     web.shell(
         TYPO + RESTART + "; for _ in $(seq 90); do systemctl is-failed nginx && exit; sleep 1; done; false",
