@@ -42,8 +42,8 @@ package final class Programs {
         synced = machine.state.files.filter { $0.hasPrefix(root + "/") }
     }
 
-    package /// - Parameter instance: see `Machine`. An NGINX with its own prefix has its neighbors there.
-        static func users(of services: [Service], and others: [String] = [], below root: String, instance: String?)
+    /// - Parameter instance: see `Machine`. An NGINX with its own prefix has its neighbors there.
+    package static func users(of services: [Service], and others: [String] = [], below root: String, instance: String?)
         -> FileUsers
     {
         let links = services.flatMap(\.links)

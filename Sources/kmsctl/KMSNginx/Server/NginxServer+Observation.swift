@@ -109,7 +109,9 @@ extension NginxServer {
         }
         let served = Served(chain, at: target, nginx.control)
         if case .other(_, let sent) = served, target.isNamed(in: sent) { return false }
-        (seen.target, seen.probe, seen.served) = (target, target, served)
+        seen.target = target
+        seen.probe = target
+        seen.served = served
         return true
     }
 

@@ -94,7 +94,7 @@ extension NginxServer {
             return name != entry.key && name == status.observation.installedKeyName
         }
         guard !moved.isEmpty else { return [:] }
-        var list: SiteList = try SiteList(nginx)
+        var list = try SiteList(nginx)
         let positions: [String: Int] = Dictionary(zip(list.sites.map(\.name), 0...)) { first, _ in first }
         var oldKeys: [String: String] = [:]
         for status in moved {
