@@ -75,6 +75,9 @@ package struct KeyDescription: Sendable, Hashable {
 
     /// CKA_LABEL.
     package var label: [UInt8] { attributes["label"] ?? Array(name.utf8) }
+
+    /// Sorts the oldest key first. Within one second, the module's names for keys with a taken label grow with time.
+    package var creationOrder: String { (creationTime ?? "") + (attributes["label"] == nil ? "" : " " + name) }
 }
 
 /// A padding that a key's policy allows.

@@ -69,7 +69,7 @@ def test_a_key_is_deleted_by_three_people(admin, people, name):
     assert asker("approval", "approve", request).code == 1
     assert "more approvals" in first.done("approval", "approve", request).out
     assert "APPROVED" in second.done("approval", "approve", request).out
-    assert "already APPROVED" in second("approval", "deny", request).err
+    assert "already APPROVED" in second("approval", "approve", request).err
     refused = first("approval", "result", request)
     assert refused.code == 1 and "only the requester" in refused.err
     assert asker("key", "show", f"{name}-key").code == 0

@@ -83,6 +83,23 @@ struct FortanixApprovalTests {
         #expect(transport.trace.last == "DELETE " + Self.one && transport.count(Self.one) == 7)
     }
 
+    @Test("any other end of the wait withdraws the request too")
+    func abandoned() throws {
+        let transport = guarded([answer(400, "unexpected", type: "text/plain")])
+        #expect(try refusal(sign(backend(transport))).message.hasSuffix("is withdrawn"))
+        #expect(transport.trace.last == "DELETE " + Self.one)
+    }
+
+    @Test("a request's ID that is no UUID reaches neither a path nor the terminal")
+    func foreignID() throws {
+        let transport = kms { request, _ in
+            request.path == Self.list
+                ? answer(201, #"{"request_id":"../keys","status":"PENDING"}"#)
+                : answer(403, "This operation requires approval", type: "text/plain")
+        }
+        #expect(try refusal(sign(backend(transport))).message.contains("no usable request ID"))
+    }
+
     @Test("an approved request that fails gives the KMS's reason", arguments: [400, 503])
     func failed(status: Int) throws {
         let transport = guarded([answer(200, Self.ticket("FAILED"))], result: #"{"status":\#(status),"body":"no key"}"#)

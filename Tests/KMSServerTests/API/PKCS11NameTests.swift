@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import FortanixAPI
+import GRDB
+import KMSServer
 import Testing
 
 @Suite("The labels and IDs by which PKCS#11 programs find a key")
@@ -46,6 +48,36 @@ struct PKCS11NameTests {
             try await kms.ask(.post, "/sys/v1/apps", body, as: kms.administrator()).expect(201)
             try await generate("x", Self.secret, kms, one).expect(201)
             try await generate("y", Self.secret, kms, other).expect(409, "A key in another group")
+        }
+    }
+
+    @Test("an app gets no further group that has one of its IDs")
+    func furtherGroup() async throws {
+        try await TestKMS.run { kms in
+            let (one, other, empty) = try await (kms.app("one"), kms.app("other"), kms.app("empty"))
+            try await generate("x", Self.secret, kms, one).expect(201)
+            try await generate("y", Self.secret, kms, other).expect(201)
+            for (group, status) in [(other.group, 409), (empty.group, 200)] {
+                try await kms.ask(.patch, "/sys/v1/apps/\(one.id)", #"{"add_groups":["\#(group)"]}"#, as: kms.administrator())
+                    .expect(status)
+            }
+        }
+    }
+
+    @Test("a restored key does not take back the ID that follows from its public key")
+    func defaultID() async throws {
+        try await TestKMS.run { kms in
+            let app = try await kms.app("web")
+            let old = try await kms.signingKey("old", app)
+            let id = try await kms.core.pool.read { try String.fetchOne($0, sql: "SELECT hex(pkcs11_id) FROM sobject") }
+            let coded = try #require(id).enumerated().map { ($0.isMultiple(of: 2) ? "%" : "") + String($1) }.joined()
+            try await kms.ask(.delete, "/crypto/v1/keys/\(old)", as: app.authorization).expect(204)
+            let body = #"{"name":"new",\#(Self.pair),"custom_metadata":{"pkcs11-id":"\#(coded)"}}"#
+            try await kms.ask(.post, "/crypto/v1/keys", body, as: app.authorization).expect(201)
+            let path = "/crypto/v1/keys/\(old)/scheduled_deletion"
+            try await kms.ask(.delete, path, as: app.authorization).expect(409, "--as NAME")
+            let restored = try await kms.ask(.delete, path + "?name=other", as: app.authorization).json(Sobject.self)
+            #expect(restored.chosenID == Array(old.utf8))
         }
     }
 

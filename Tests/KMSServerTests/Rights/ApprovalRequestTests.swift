@@ -33,6 +33,9 @@ struct ApprovalRequestTests {
         let batch = #"[{"hash_alg":"SHA256","hash":"AQ=="},{"hash_alg":"SHA384","hash":"Ag=="}]"#
         let body = try JSONDecoder().decode(JSONValue.self, from: Data(batch.utf8))
         #expect(ApprovalBody.digest(of: "/crypto/v1/keys/batch/sign", body) == "2 in a batch: SHA256 01, SHA384 02")
+        guard case .array(let pair) = body else { return }
+        let long = JSONValue.array(Array(repeating: pair[0], count: 20) + [pair[1]])
+        #expect(ApprovalBody.digest(of: "/crypto/v1/keys/batch/sign", long)?.hasSuffix("SHA384 02") == true)
     }
 
     @Test("a request runs only for its requester, after the votes of enough different approvers")
@@ -65,6 +68,11 @@ struct ApprovalRequestTests {
             try await board.change(.post, denied + "/deny", as: board.first.authorization).expect(200, "DENIED")
             try await board.change(.post, denied + "/approve", as: board.second.authorization).expect(400, "DENIED")
             try await board.change(.post, denied + "/result").expect(400, "DENIED")
+
+            let abandoned = try await board.file("DELETE", key)
+            #expect(try await board.vote(abandoned, as: board.first.authorization) == "APPROVED")
+            try await board.change(.post, abandoned + "/deny", as: board.second.authorization).expect(200, "DENIED")
+            try await board.change(.post, abandoned + "/result").expect(400, "DENIED")
 
             let approved = try await board.file("DELETE", key)
             #expect(try await board.vote(approved, as: board.first.authorization) == "APPROVED")

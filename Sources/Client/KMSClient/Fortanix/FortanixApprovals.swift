@@ -67,11 +67,12 @@ final class FortanixApprovals: Sendable {
         let result: HTTPResponse
         do throws(BackendError) {
             let (ticket, node) = try submit(request, call, on: session)
-            result = try awaitResult(of: ticket, call, on: session.session(of: node))
+            result = try decision(on: ticket, call, at: session.session(of: node), among: session)
         } catch var error {
             error.kind = .forbidden
             error.cause = .notApproved
-            error.remedy = error.remedy ?? "Run the program again, which requests a new approval."
+            error.remedy =
+                error.remedy ?? "Deny any request of this call that `kmsctl approval list` shows, and run the program again."
             refusals.withLock { [error] refusals in
                 refusals = refusals.filter { !$0.value.until.isOver }
                 refusals[hash] = (error, Deadline(milliseconds: 2_000))
@@ -120,11 +121,28 @@ final class FortanixApprovals: Sendable {
         return (ticket, response.node)
     }
 
-    private func awaitResult(of ticket: Ticket, _ call: KMSCall, on session: KMSSession) throws(BackendError)
-        -> HTTPResponse
+    /// A request that the program gives up must not stay, because its approval would still allow the operation.
+    private func decision(on ticket: Ticket, _ call: KMSCall, at node: KMSSession, among all: KMSSession)
+        throws(BackendError) -> HTTPResponse
     {
         let name = "\(call.doing): approval request \(ticket.id)"
         let path = "\(Self.path)/\(ticket.id)"
+        do throws(BackendError) {
+            return try awaitResult(path, name, at: node, among: all)
+        } catch var error {
+            guard error.cause != .notApproved else { throw error }
+            var withdrawal = HTTPRequest(.delete, path)
+            let isWithdrawn = (try? node.route(&withdrawal, doing: name, deadline: deadline)) != nil
+            error.message += isWithdrawn ? ", and is withdrawn" : ", and could not be withdrawn"
+            let denial = isWithdrawn ? "" : "An approver must run `kmsctl approval deny \(ticket.id)`. "
+            error.remedy = denial + (error.remedy ?? "Run the program again, which requests a new approval.")
+            throw error
+        }
+    }
+
+    private func awaitResult(_ path: String, _ name: String, at node: KMSSession, among all: KMSSession)
+        throws(BackendError) -> HTTPResponse
+    {
         let end = Deadline(milliseconds: wait.maxSeconds * 1_000)
         var outage: BackendError?
         while !end.isOver {
@@ -133,19 +151,19 @@ final class FortanixApprovals: Sendable {
             while !pause.isOver { Gate.pause(milliseconds: pause.remaining) }
             do throws(BackendError) {
                 outage = nil
-                if let result = try poll(path, name, on: session) { return result }
+                if let result = try poll(path, name, on: node) { return result }
             } catch {
                 guard error.lacksVerdict || error.cause == .approvalRequired else { throw error }
                 // A stricter policy reopens an approved request, and a KMS may restart while people decide.
-                if error.lacksVerdict { outage = error }
+                guard error.lacksVerdict else { continue }
+                outage = error
+                // A cluster's other nodes know the request. A copy of kmsd does not, so its refusal says nothing.
+                if node !== all, let result = try? poll(path, name, on: all) { return result }
             }
         }
-        var withdrawal = HTTPRequest(.delete, path)
-        let isWithdrawn = (try? session.route(&withdrawal, doing: name, deadline: deadline)) != nil
         let state = outage.map { "has no known result (\($0.message))" } ?? "was not approved"
         throw BackendError(
-            .forbidden,
-            "\(name) \(state) within \(wait.maxSeconds) s, and \(isWithdrawn ? "is" : "could not be") withdrawn",
+            .forbidden, "\(name) \(state) within \(wait.maxSeconds) s",
             remedy:
                 "Run the program again when the approvers are ready, or raise \(ApprovalWait.setting).max_wait_for_secs."
         )
@@ -157,7 +175,7 @@ final class FortanixApprovals: Sendable {
         if ticket.status == "PENDING" { return nil }
         guard ticket.status != "DENIED" else {
             throw BackendError(
-                .forbidden, "\(name) was denied", remedy: "`kmsctl approval show \(ticket.id)` names the approver.")
+                .forbidden, "\(name) was denied", cause: .notApproved, remedy: "`kmsctl approval show \(ticket.id)` names the approver.")
         }
         let result: Result = try ask(.post, path + "/result", name, on: session)
         var body: [UInt8] = []

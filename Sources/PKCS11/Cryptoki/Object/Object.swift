@@ -20,8 +20,8 @@ package final class Object: Sendable {
     let hasStoredID: Bool
     /// Whether CKA_LABEL is another one than the name at the KMS.
     let hasOwnLabel: Bool
-    /// As `KeyDescription.creationTime`.
-    let creationTime: String?
+    /// As `KeyDescription.creationOrder`.
+    let creationOrder: String
     /// Of what the KMS said of it: as long as that is the same, so is the object.
     let fingerprint: Int
     package let isPrivate: Bool
@@ -32,7 +32,7 @@ package final class Object: Sendable {
 
     init(
         handle: CK_OBJECT_HANDLE, keyID: KeyID, objectClass: CK_OBJECT_CLASS, attributes: AttributeSet, key: KeyFacts?,
-        session: CK_SESSION_HANDLE?, hasStoredID: Bool, hasOwnLabel: Bool, isRestricted: Bool, creationTime: String?,
+        session: CK_SESSION_HANDLE?, hasStoredID: Bool, hasOwnLabel: Bool, isRestricted: Bool, creationOrder: String,
         fingerprint: Int
     ) {
         self.handle = handle
@@ -43,7 +43,7 @@ package final class Object: Sendable {
         self.session = session
         self.hasStoredID = hasStoredID
         self.hasOwnLabel = hasOwnLabel
-        self.creationTime = creationTime
+        self.creationOrder = creationOrder
         self.fingerprint = fingerprint
         isPrivate = attributes.flag(CKA_PRIVATE)
         alwaysAuthenticates = attributes.flag(CKA_ALWAYS_AUTHENTICATE)
@@ -84,7 +84,7 @@ package final class Object: Sendable {
             handle: handle, keyID: keyID, objectClass: objectClass, attributes: attributes, key: key ?? self.key,
             session: session,
             hasStoredID: hasStoredID, hasOwnLabel: hasOwnLabel, isRestricted: allowedMechanisms != nil,
-            creationTime: creationTime, fingerprint: fingerprint)
+            creationOrder: creationOrder, fingerprint: fingerprint)
     }
 
     func hasID(_ id: [UInt8]) -> Bool { attributes.matches(CKA_ID, id) }
@@ -148,7 +148,7 @@ package struct ObjectSource {
             hasStoredID: description.attributes["id"].map { attributes.matches(CKA_ID, $0) } ?? false,
             hasOwnLabel: description.attributes["label"].map { $0 != Array(description.name.utf8) } ?? false,
             isRestricted: description.attributes[prefix + "allowed-mechanisms"] != nil,
-            creationTime: description.creationTime, fingerprint: fingerprint)
+            creationOrder: description.creationOrder, fingerprint: fingerprint)
     }
 
     func withStoredValues(_ attributes: AttributeSet, prefix: String) -> AttributeSet {

@@ -67,7 +67,7 @@ final class SharedNames: Sendable {
     func noteDestruction(of key: Object) {
         for name in key.isPrivateOrSecretKey ? Self.names(of: key) : [] {
             let rest = store.matching(name.template).filter { $0.objectClass == key.objectClass }
-            guard let next = rest.winner else { continue }
+            guard let next = rest.winner, (rest + [key]).winner === key else { continue }
             Log.warning("\(name.text) now selects another key, \(next.keyID), which the destroyed one had hidden")
         }
     }
@@ -105,7 +105,7 @@ extension [Object] {
         guard count > 1 else { return first }
         let names = Set(lazy.filter { !$0.hasOwnLabel }.map(\.label))
         return filter { !$0.hasOwnLabel || !names.contains($0.label) }
-            .min { ($0.creationTime ?? "", $0.keyID.text) < ($1.creationTime ?? "", $1.keyID.text) }
+            .min { ($0.creationOrder, $0.keyID.text) < ($1.creationOrder, $1.keyID.text) }
     }
 }
 

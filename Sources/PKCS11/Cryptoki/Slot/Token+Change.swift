@@ -120,7 +120,12 @@ extension Token {
             var changes = KeyChanges(to: description)
             changes.attributes = KeyPairObjects.publicAttributes(description.attributes)
             // The deletion may have waited for an approval.
-            refresh(try backend.update(key, changes, deadline: self.deadline()))
+            do throws(BackendError) {
+                refresh(try backend.update(key, changes, deadline: self.deadline()))
+            } catch {
+                Log.warning("the private key is deleted, but its public key keeps the pair's attributes: \(error.message)")
+                store.remove(key)
+            }
         default:
             try backend.delete(key, deadline: deadline)
             let other = try? ObjectSource(slotID: slotID, description: description, context: context).handle(
@@ -191,6 +196,8 @@ extension Token {
             copy.attributes = KeyPairObjects.publicAttributes(copy.attributes)
             copy.operations = KeyOperations(copy.operations.values.intersection([.verify, .encrypt, .wrapKey]))
         }
+        // Java copies only the private key of its pair, and deletes only that.
+        if object.objectClass == CKO_PRIVATE_KEY { copy.attributes[KeyPairObjects.impliedPublicKey] = Array("true".utf8) }
         var specification = KeySpecification(name: nil, type: copy.type, operations: copy.operations)
         specification.bits = copy.bits
         specification.curve = copy.curve

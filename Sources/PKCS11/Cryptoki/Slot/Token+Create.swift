@@ -1,4 +1,5 @@
 package import CPKCS11
+internal import Glibc
 internal import KMSBackend
 internal import KMSModel
 internal import KMSSupport
@@ -236,7 +237,11 @@ enum KeyName {
 
     static func unique(_ label: [UInt8], in context: LibraryContext) throws(BackendError) -> String {
         do throws(CryptoError) {
-            let suffix = Hex.text(try Random.bytes(8, in: context))
+            // See `KeyDescription.creationOrder`.
+            var now = timespec()
+            clock_gettime(CLOCK_REALTIME, &now)
+            let time = UInt64(truncatingIfNeeded: now.tv_sec) << 32 | UInt64(truncatingIfNeeded: now.tv_nsec) << 2
+            let suffix = try Hex.text(withUnsafeBytes(of: time.bigEndian) { Array($0.prefix(6)) } + Random.bytes(2, in: context))
             return KeyName.of(label).map { "\($0) \(suffix)" } ?? "pkcs11-\(suffix)"
         } catch {
             throw BackendError(.unavailable, error.description)

@@ -3,6 +3,18 @@ internal import CPKCS11
 internal import KMSBackend
 
 extension Token {
+    /// The cache keeps a key for some seconds after its creation, although another process may have deleted it.
+    private func stillExists(_ key: Object) -> Bool {
+        do throws(BackendError) {
+            let description = try backend.describe(key.keyID, deadline: deadline())
+            if description.isPublicOnly { refresh(description) }
+            return !description.isPublicOnly
+        } catch {
+            if error.kind == .notFound { store.remove(key.keyID) }
+            return error.kind != .notFound
+        }
+    }
+
     /// Refuses an ID that another private or secret key has. Data and certificates are bound to IDs, so a second key
     /// would decrypt to wrong plaintext, or sign for the wrong certificate.
     ///
@@ -15,7 +27,7 @@ extension Token {
         guard let id, !id.isEmpty else { return }
         let holders: [Object]
         do throws(BackendError) {
-            holders = try store.keys(withID: id, login: login)
+            holders = try store.keys(withID: id, login: login).filter(stillExists)
         } catch {
             throw report(error, "checking that the new CKA_ID is free", .search, nil)
         }

@@ -45,8 +45,7 @@ package enum ApprovalBody {
         if case .array(let batch)? = body {
             let digests = batch.compactMap { digest(of: operation, $0, sha256: sha256) }
             guard !digests.isEmpty else { return nil }
-            return "\(digests.count) in a batch: " + digests.prefix(8).joined(separator: ", ")
-                + (digests.count > 8 ? ", …" : "")
+            return "\(digests.count) in a batch: " + digests.joined(separator: ", ")
         }
         guard operation.hasPrefix("/crypto/"), operation.prefix(while: { $0 != "?" }).hasSuffix("/sign"),
             let request = try? JSONDecoder().decode(SignRequest.self, from: JSONEncoder().encode(body))

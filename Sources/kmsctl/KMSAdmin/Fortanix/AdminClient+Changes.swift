@@ -10,6 +10,12 @@ extension AdminClient {
     package func plans(for change: KeyChange, keys names: [String], allVersions: Bool) throws -> [KeyChangePlan] {
         let includesDeleted: Bool = try change.appliesToDeletedKeys && isKmsd()
         let keys: [Sobject] = try names.map { includesDeleted ? try subject(of: change, named: $0) : try key($0) }
+        for (name, key) in zip(names, keys) where name == key.name && !key.isDeleted {
+            guard let holder = try keyHidden(by: key) else { continue }
+            throw CommandFailure(
+                .input, "\"\(name)\" names a certificate or public key, and is also the label of the key \"\(holder.name ?? "")\"",
+                remedy: "Specify that key's name, or the first object's ID: \(key.keyID.text).")
+        }
         var lineage = KeyLineage(keys)
         var isListed = false
         do {
@@ -36,6 +42,15 @@ extension AdminClient {
                 },
                 remaining: relatives(of: key, in: lineage, isListed: isListed, missedBy: change)
                     .filter { selected.insert($0.kid).inserted })
+        }
+    }
+
+    /// The private key that PKCS#11 programs find by the name of this certificate or public key.
+    package func keyHidden(by object: Sobject) throws -> Sobject? {
+        guard object.objType == .certificate || object.publicOnly, let name = object.name else { return nil }
+        let labels = [name, PercentCoding.encode(name.utf8)]
+        return try all(where: [("pkcs11_label", name)]).first {
+            $0.isPrivateOrSecretKey && $0.customMetadata?[PKCS11Metadata.label].map(labels.contains) == true
         }
     }
 

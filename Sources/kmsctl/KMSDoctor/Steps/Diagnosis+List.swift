@@ -6,6 +6,7 @@ import KMSClient
 import KMSFleet
 import KMSModel
 import KMSSupport
+import OpenSSLCrypto
 
 // Doctor's step `list`: finds the keys to test.
 
@@ -56,8 +57,8 @@ extension Diagnosis {
     /// Names the keys that the module hides behind another one with the same ID or label.
     private mutating func warnAboutSharedNames(among objects: [KeyDescription], _ slot: Configuration.Slot) {
         let keys = objects.filter { $0.type.category == .secretKey || $0.type.isAsymmetric && !$0.isPublicOnly }
-            .sorted { ($0.creationTime ?? "", $0.id.text) < ($1.creationTime ?? "", $1.id.text) }
-        let byID = Dictionary(grouping: keys) { $0.attributes["id"] ?? [] }
+            .sorted { ($0.creationOrder, $0.id.text) < ($1.creationOrder, $1.id.text) }
+        let byID = Dictionary(grouping: keys, by: Self.pkcs11ID)
         let byLabel = Dictionary(grouping: keys) { [$0.type.isAsymmetric ? 1 : 0] + $0.label }
         let shared =
             byID.filter { !$0.key.isEmpty }.values.map { ("CKA_ID", $0) }
@@ -80,8 +81,15 @@ extension Diagnosis {
                 .list, slot: slot.label, subject: first.name,
                 "these keys have the same \(kind), which selects only the first: "
                     + Output.firstFew([first.name] + hidden.map(\.name)),
-                remedy: "Delete those that you do not need. To give one its own, run \(unlock)`\(change)`.")
+                remedy: "Delete those that you do not need. To give one its own, run \(unlock)`\(change)` as an app that may manage keys.")
         }
+    }
+
+    /// Without a stored ID, a key pair has that of its public key.
+    private static func pkcs11ID(of key: KeyDescription) -> [UInt8] {
+        if let stored = key.attributes["id"] { return stored }
+        guard let info = key.publicKey else { return [] }
+        return (try? PublicKey.identifier(subjectPublicKeyInfo: info, in: ToolContext.get())) ?? []
     }
 
     /// Adds the keys to which programs have given one of the `wanted` labels, under that label.

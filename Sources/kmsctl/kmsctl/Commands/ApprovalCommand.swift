@@ -143,7 +143,7 @@ struct ApprovalCommand: ParsableCommand {
         func run() throws {
             try request.decide("approve", doing: "approving the request", options) { view in
                 view.status == "APPROVED"
-                    ? "The request is APPROVED: \(view.request). The requester runs it: \(view.resultCommand)."
+                    ? "The request is APPROVED: \(view.request). Unless a program waits for it, the requester runs it: \(view.resultCommand)."
                     : "You approved \(view.request); the request is still \(view.status) and needs more approvals."
             }
         }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import CommandSupport
+import FortanixAPI
 import FoundationEssentials
 import KMSAdmin
 import KMSModel
@@ -36,7 +37,11 @@ struct KeyCommand: ParsableCommand {
             let lookup = NameLookup(for: .read, options)
             let key = try lookup.reading(name) { name, kms in
                 try kms.refuseRenewerRecord(named: name)
-                return kms.viewWithSite(try kms.key(name))
+                let key = try kms.key(name)
+                if let holder = try (kms as? AdminClient)?.keyHidden(by: key) {
+                    Output.note("for PKCS#11 programs, this label selects the key \"\(holder.name ?? "")\"")
+                }
+                return kms.viewWithSite(key)
             }
             if key.isCertificate, let site = lookup.sites(withDomain: name).first {
                 Output.note("the site \(name) does not use this object. Its key is \(site.key)")

@@ -99,7 +99,7 @@ struct KeyList: ParsableCommand {
     /// Names are unique in the KMS, and labels are not.
     private static func clashes(_ views: [KeyView]) -> [String] {
         let keys = Dictionary(grouping: views.filter(\.isPrivate)) { $0.label ?? $0.name ?? "" }
-        return keys.filter { $0.value.count > 1 }.sorted { $0.key < $1.key }.map { label, keys in
+        return keys.filter { $0.value.count > 1 && !$0.key.isEmpty }.sorted { $0.key < $1.key }.map { label, keys in
             let names = keys.map { "\"\($0.name ?? "")\"" }.joined(separator: ", ")
             return
                 "\(keys.count) private keys have the PKCS#11 label \"\(label)\": \(names). A lookup by label returns"

@@ -50,17 +50,32 @@ extension KeyStore {
             .filter(\.isPrivateOrSecretKey)
     }
 
-    /// Another key that has the object's chosen CKA_ID.
-    package static func rival(forIDOf object: Sobject, in db: Database) throws -> Sobject? {
-        guard let id = object.chosenID else { return nil }
-        let holders = try neighbors(of: object, where: "pkcs11_id = ?", [Data(id)], in: db)
-        // A rotation passes the ID on only if its request says so.
-        let relatives = [object.links?.copiedFrom, object.links?.replaced, object.links?.replacement]
-        let isSameKey = holders.contains {
-            relatives.contains($0.kid) || $0.links?.copiedFrom == object.kid
-                || object.pubKey != nil && $0.pubKey == object.pubKey
+    /// Refuses further groups for an app if one of its CKA_IDs could then select another key.
+    package static func checkIDs(of app: AppRecord, since old: AppRecord, in db: Database) throws {
+        let added = app.groups.keys.filter { old.groups[$0] == nil }
+        guard !added.isEmpty else { return }
+        let sql = """
+            SELECT own.kid, other.kid FROM sobject AS other JOIN sobject AS own USING (pkcs11_id)
+            WHERE other.group_id IN (SELECT value FROM json_each(?)) AND +own.group_id IN (SELECT value FROM json_each(?))
+                AND length(pkcs11_id) > 0
+            """
+        let kept = app.groups.keys.filter { old.groups[$0] != nil }
+        for row in try Row.fetchAll(db, sql: sql, arguments: [StoredJSON.text(Array(added)), StoredJSON.text(Array(kept))]) {
+            guard let own = try find(kid: row[0], account: app.acctID, in: db)?.object,
+                let other = try find(kid: row[1], account: app.acctID, in: db)?.object,
+                own.isPrivateOrSecretKey, other.isPrivateOrSecretKey, !own.isSameKey(as: other)
+            else { continue }
+            throw KMSError.conflict(
+                "The keys \(own.quotedLabel) and \(other.quotedLabel) have the same CKA_ID, so this app's programs could get "
+                    + "the wrong one; give one of them another ID, or use a second app")
         }
-        return isSameKey ? nil : holders.first
+    }
+
+    /// Another key that has the object's CKA_ID, whether that is chosen or follows from its public key.
+    package static func rival(forIDOf object: Sobject, in db: Database) throws -> Sobject? {
+        guard object.isPrivateOrSecretKey, let id = try pkcs11ID(of: object), !id.isEmpty else { return nil }
+        let holders = try neighbors(of: object, where: "pkcs11_id = ?", [id], in: db)
+        return holders.contains(where: object.isSameKey) ? nil : holders.first
     }
 
     /// Renames the public key that a deleted private key has left under the name of a new key pair. It keeps its label.
@@ -79,5 +94,13 @@ extension KeyStore {
         leftover.object.name = "\(String(name.unicodeScalars.prefix(200))) \(leftover.kid.suffix(12))"
         try update(leftover, in: db)
         return leftover
+    }
+}
+
+extension Sobject {
+    /// A rotation passes the ID on only if its request says so.
+    fileprivate func isSameKey(as other: Sobject) -> Bool {
+        let relatives = [links?.copiedFrom, links?.replaced, links?.replacement]
+        return relatives.contains(other.kid) || other.links?.copiedFrom == kid || pubKey != nil && other.pubKey == pubKey
     }
 }

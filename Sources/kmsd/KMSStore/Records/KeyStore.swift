@@ -134,7 +134,7 @@ package enum KeyStore {
         object.end(in: try ProcessContext.get())?.seconds
     }
 
-    private static func pkcs11ID(of object: Sobject) throws -> Data? {
+    static func pkcs11ID(of object: Sobject) throws -> Data? {
         try pkcs11ID(stored: object.customMetadata?[PKCS11Metadata.id], publicKey: object.pubKey)
     }
 

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """If keys share a label or an ID, each program gets the same one."""
 
-import base64
+import copy
+import dataclasses
 import re
 import time
 from datetime import datetime
@@ -64,9 +65,29 @@ def test_a_third_key_does_not_take_the_label(kms, own):
     assert sorted(key.get("pkcs11_uri", "").partition(";")[2] for key in keys) == ["", "id=%02;type=secret-key"]
 
 
+def test_the_label_stays_with_its_key_within_a_second(own):
+    for number in range(1, 7):
+        own.generate_key("AES:32", "quick", f"c{number}")
+    assert "now selects" not in own.text("--delete-object", "--type", "secrkey", "--id", "c6")
+    for number in range(1, 5):
+        own.login("--delete-object", "--type", "secrkey", "--label", "quick")
+        assert re.findall(r"ID: +(\w+)", own.listed("secrkey")).count(f"c{number}") == 0
+
+
+def test_kmsctl_does_not_take_a_public_key_for_the_key_with_its_label(kms, own):
+    private = run("openssl", "genpkey", "-algorithm", "RSA", "-outform", "DER").stdout
+    public = run("openssl", "pkey", "-inform", "DER", "-pubout", "-outform", "DER", input=private).stdout
+    for kind, content in (("pubkey", public), ("privkey", private)):
+        own.login("--write-object", own.file(kind, content), "--type", kind, "--id", "d1", "--label", "late")
+    refusal = output_of(kms.run_kmsctl("key", "disable", "late", "--yes", check=False))
+    name = re.search(r'the label of the key "(.*?)"', refusal)[1]
+    assert name in output_of(kms.run_kmsctl("key", "show", "late"))
+    kms.run_kmsctl("key", "disable", name, "--yes")
+
+
 def test_stored_duplicates(kms, own, tmp_path):
     """An app in two groups can see one ID twice. The older key decrypts, and doctor names both."""
-    app = base64.b64decode(own.token.pin).decode().partition(":")[0]
+    groups = []
     own.generate_key("AES:32", "older", "10")
     cbc = ("--mechanism", "AES-CBC", "--iv", "00" * 16, "--id", "10", "--input-file")
     ciphertext = own.file("ciphertext", own.output("--encrypt", *cbc, own.file("plain", bytes(32))))
@@ -77,7 +98,12 @@ def test_stored_duplicates(kms, own, tmp_path):
     for name in ("newer-1", "newer-2", "newer-3"):
         group = kms.json("group", "create", name)["group_id"]
         kms.run_kmsctl("key", "generate", name, "--type", "aes", "--id", "10", "--group", name)
-        kms.ask("PATCH", f"/sys/v1/apps/{app}", {"add_groups": [group]})
+        groups.append(group)
+    groups.append(kms.json("key", "show", "older")["group_id"])
+    kms.run_kmsctl("app", "create", "both", *(f"--group={group}=ALL" for group in groups))
+    kms.run_kmsctl("app", "show-key", "both", "--output", tmp_path / "both")
+    own = copy.copy(own)
+    own.token = dataclasses.replace(own.token, pin=(tmp_path / "both").read_text().strip())
     twin = kms.run_kmsctl("key", "generate", "twin", "--type", "aes", "--id", "10", "--group", "newer-1", check=False)
     assert "this --id belongs to newer-1" in output_of(twin)
     assert own.output("--decrypt", *cbc, ciphertext) == bytes(32)

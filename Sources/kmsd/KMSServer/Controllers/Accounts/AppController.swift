@@ -89,6 +89,7 @@ struct AppController {
                     .replace(before, by: &app)
             }
             try change.checkGroups(of: app, in: db)
+            try KeyStore.checkIDs(of: app, since: before, in: db)
             try AppStore.update(app, in: db)
             try change.saveConfigurations(of: app, in: db)
             let verb = change.request.credential == nil ? "updated" : "updated, with a new credential"

@@ -163,7 +163,9 @@ struct ApprovalController {
                     "Requested operation is not allowed: an administrator chose your password, so you cannot vote; "
                         + "change it with `kmsctl password` or in the console, and vote again")
             }
-            guard review.record.status == .pending else {
+            // The requester may have gone, and must not leave a request that can still run.
+            let isUnused = try review.record.status == .approved && ApprovalStore.startTime(id, in: db) == nil
+            guard review.record.status == .pending || (isUnused && verb == .denied) else {
                 throw KMSError.badRequest("The approval request is already \(review.record.status.rawValue)")
             }
             try body(&review, db)

@@ -119,6 +119,9 @@ struct DeletionController {
                     + "`kmsctl key restore --as NAME`, which restores the key without that ID")
         }
         object.customMetadata = object.metadataWithoutID
+        // The ID that follows from its public key can be taken too.
+        guard try KeyStore.rival(forIDOf: object, in: db) != nil else { return }
+        object.customMetadata = (object.customMetadata ?? [:]).merging([PKCS11Metadata.id: object.kid ?? ""]) { $1 }
     }
 
     /// Stores a change and its audit record in one transaction.
