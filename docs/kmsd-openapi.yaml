@@ -1002,6 +1002,49 @@ paths:
         '404': { $ref: '#/components/responses/Missing' }
         '413': { $ref: '#/components/responses/TooLarge' }
         '429': { $ref: '#/components/responses/Throttled' }
+  /sys/v1/service_credentials:
+    post:
+      tags: [administration]
+      summary: Derive a credential that signs only with some keys (apps)
+      description: >-
+        The API key finds these keys and their earlier versions, and signs and verifies with them, as far as the app may. Every other
+        request gets 403. It ends with the app's current credential, and outlasts a restore. A replaced API key derives none.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [id, service, keys]
+              properties:
+                id: { type: string, description: A UUID in lowercase. All credentials with one id end together. }
+                service: { type: string, description: Its name in the audit log }
+                keys: { type: array, items: { type: string }, description: 'Their names, of at most 4,000 bytes together' }
+      responses:
+        '201':
+          description: The credential
+          content: { application/json: { schema: { type: object, required: [api_key], properties: { api_key: { type: string } } } } }
+        '400': { $ref: '#/components/responses/Invalid' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '409': { $ref: '#/components/responses/Conflict' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '429': { $ref: '#/components/responses/Throttled' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /sys/v1/service_credentials/{id}:
+    parameters: [ { $ref: '#/components/parameters/Id' } ]
+    delete:
+      tags: [administration]
+      summary: End the calling app's derived credentials with this id
+      description: An app can end 1,000 ids. A restore does not undo this.
+      responses:
+        '204': { description: Ended }
+        '400': { $ref: '#/components/responses/Invalid' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '409': { $ref: '#/components/responses/Conflict' }
+        '429': { $ref: '#/components/responses/Throttled' }
+        '503': { $ref: '#/components/responses/Unavailable' }
   # --- approvals ----------------------------------------------------------------------------------------------------
   /sys/v1/approval_requests:
     get:
@@ -1080,7 +1123,7 @@ paths:
     parameters: [ { $ref: '#/components/parameters/Id' } ]
     post:
       tags: [approvals]
-      summary: Deny a request permanently (reviewers only)
+      summary: Deny a request permanently, until it runs (reviewers only)
       description: A user whose password an administrator chose gets 403, until the user has changed it.
       responses:
         '200':

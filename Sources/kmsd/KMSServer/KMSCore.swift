@@ -85,7 +85,7 @@ package final class KMSCore: Sendable {
 
     package var authenticator: Authenticator {
         Authenticator(
-            pool: pool, apps: apps, sessions: sessions, throttle: throttle, failures: failedLogins, work: loginWork,
+            pool: pool, apps: apps, sessions: sessions, services: storeKeys.serviceCredentials, throttle: throttle, failures: failedLogins, work: loginWork,
             audit: audit, context: engine.context, blocking: blocking)
     }
 
@@ -144,6 +144,8 @@ package final class KMSCore: Sendable {
         }
         apps.forgetAll()
         keys.forgetAll()
+        // A service logs in again, unless its credential has ended.
+        if !entries.isEmpty { sessions.endServices { _, _ in true } }
         return changes
     }
 

@@ -43,6 +43,7 @@ package enum Routes {
         GroupController(core: core).addRoutes(to: routes)
         AppController(core: core).addRoutes(to: routes)
         AppCredentialController(core: core).addRoutes(to: routes)
+        ServiceCredentialController(core: core).addRoutes(to: routes)
         KeyController(core: core).addRoutes(to: routes)
         SignatureController(core: core).addRoutes(to: routes)
         CipherController(core: core).addRoutes(to: routes)

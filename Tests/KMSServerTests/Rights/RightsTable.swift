@@ -248,6 +248,7 @@ extension RightsTable {
 
     private static var fleet: [PlainRow] {
         let reading = [200, 200, 200, 200, 200, 200, 200, 403, 200, 401, 401]
+        func ofApps(_ status: Int) -> [Int] { [403, 403, 403, 403, 403, status, status, status, status, 401, 401] }
         return [
             PlainRow(route: "GET /sys/v1/fleet", expected: reading, needed: ["ROTATE_SOBJECTS"]),
             PlainRow(
@@ -256,6 +257,12 @@ extension RightsTable {
             PlainRow(
                 route: "PUT /sys/v1/fleet/report", expected: [403, 403, 403, 403, 403, 204, 204, 403, 204, 401, 401],
                 needed: ["ROTATE_SOBJECTS"], body: #"{"role":"renewer","host":"a","version":"1","sites":[]}"#),
+            PlainRow(
+                route: "POST /sys/v1/service_credentials", expected: ofApps(201),
+                body: #"{"id":"00000000-0000-4000-8000-000000000001","service":"mail","keys":["shop"]}"#),
+            PlainRow(
+                route: "DELETE /sys/v1/service_credentials/:id", expected: ofApps(204),
+                path: "/sys/v1/service_credentials/00000000-0000-4000-8000-000000000002"),
         ]
     }
 

@@ -24,6 +24,12 @@ package final class RouteTable {
         router.add(middleware: RequestLog(metrics: self.metrics, storage: core.storage))
     }
 
+    /// Any other route would let a service act as its app, for example vote or report.
+    private static var routesOfServices: [String] {
+        ["GET /crypto/v1/keys", "GET /crypto/v1/keys/:kid", "POST /crypto/v1/keys/info"]
+            + ["", "keys/:kid/", "keys/batch/"].flatMap { ["POST /crypto/v1/\($0)sign", "POST /crypto/v1/\($0)verify"] }
+    }
+
     /// A route that anybody may call.
     package func open(_ method: HTTPRequest.Method, _ path: String, _ handler: @escaping OpenHandler) {
         methods[path, default: []].append(method)
@@ -43,6 +49,7 @@ package final class RouteTable {
         _ method: HTTPRequest.Method, _ path: String, quick: QuickHandler? = nil, _ handler: @escaping Handler
     ) {
         if let quick { self.quick.append(QuickRoutes.Route(path, quick)) }
+        let isForServices = Self.routesOfServices.contains("\(method) \(path)")
         open(method, path) { [admission] request, context in
             try await admission.admit(request, context) { request, principal in
                 // Lists show the last use. Web servers read too often to commit for them.
@@ -50,6 +57,9 @@ package final class RouteTable {
                     try? await admission.authenticator.audit.settle()
                 }
                 do {
+                    guard isForServices || principal.service == nil else {
+                        throw KMSError.forbidden("Requested operation is not allowed: a service's credential only signs")
+                    }
                     return try await handler(request, context, principal)
                 } catch let error as KMSError where error.status == .forbidden {
                     try await admission.authenticator.audit.record(

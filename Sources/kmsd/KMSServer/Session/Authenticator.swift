@@ -1,3 +1,4 @@
+package import FortanixAPI
 internal import GRDB
 package import Hummingbird
 internal import KMSModel
@@ -11,6 +12,8 @@ package struct Authenticator: Sendable {
     let pool: DatabasePool
     let apps: RecordCache<Shared<AppRecord>>
     let sessions: Sessions
+    let services: ServiceCredentials
+
     let throttle: LoginThrottle
     let failures: FailedLogins
     let work: LoginWork
@@ -45,7 +48,7 @@ package struct Authenticator: Sendable {
     {
         guard let app, app.accepts(session.credential) else { throw KMSError.noSession }
         try app.checkAddress(address)
-        return .app(app)
+        return .app(app.restricted(to: session.service))
     }
 
     package func principal(of session: Sessions.Session, _ context: KMSContext) async throws -> Principal {
@@ -70,11 +73,13 @@ package struct Authenticator: Sendable {
         package var app: Shared<AppRecord>
         /// The credential that was presented: the current one, or the previous API key.
         package var credential: CredentialTag
+        package var service: ServiceScope? { app.service }
     }
 
     /// The app with this API key; with an empty secret, the app whose certificate the client has shown.
     package func login(_ id: String, _ secret: Secret, _ context: KMSContext) async throws -> AppLogin {
-        try await attempt(.app(id), context) { () -> AppLogin in
+        if let derived = services.open(secret, ofApp: id) { return try await login(id, derived, context) }
+        return try await attempt(.app(id), context) { () -> AppLogin in
             let login: AppLogin
             if secret.isEmpty, let certificate = await context.clientCertificate() {
                 let found = try await app(id, certificate)
@@ -85,6 +90,23 @@ package struct Authenticator: Sendable {
             try login.app.checkAddress(context.clientAddress)
             return login
         }
+    }
+
+    private func login(_ id: String, _ derived: ServiceCredentials.Content, _ context: KMSContext) async throws
+        -> AppLogin
+    {
+        try await attempt(.service(app: id, id: derived.scope.id), context) { () -> AppLogin in
+            guard let app = try await app(id), try services.isCurrent(derived, for: app),
+                try await !hasEnded(derived.scope, ofApp: id)
+            else { throw KMSError.wrongCredential }
+            try app.checkAddress(context.clientAddress)
+            return AppLogin(app: app.restricted(to: derived.scope), credential: derived.parent)
+        }
+    }
+
+    func hasEnded(_ service: ServiceScope?, ofApp app: String) async throws -> Bool {
+        guard let service else { return false }
+        return try await pool.read { db in try EndedServices.contains(service.id, ofApp: app, in: db) }
     }
 
     /// The only app that the certificate belongs to.

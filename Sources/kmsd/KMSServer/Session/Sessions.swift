@@ -1,3 +1,4 @@
+package import FortanixAPI
 package import KMSStore
 internal import KMSSupport
 package import Logging
@@ -26,6 +27,8 @@ package final class Sessions: Sendable {
         package var account: String?
         /// The credential that opened an app's session.
         package let credential: CredentialTag?
+        /// The limits of a credential that is derived from that one.
+        package let service: ServiceScope?
         /// Seconds without use after which it ends.
         package let idleLimit: Int
         /// Its token is in two halves, and nobody gets a whole one for it.
@@ -95,13 +98,13 @@ package final class Sessions: Sendable {
     ///   - lifetime: in seconds; nil: as long as it is used.
     ///   - consoleIdle: of a session of the console, seconds without use after which it ends.
     package func create(
-        _ owner: Owner, account: String? = nil, credential: CredentialTag? = nil, lifetime: Int? = nil,
-        consoleIdle: Int? = nil
+        _ owner: Owner, account: String? = nil, credential: CredentialTag? = nil, service: ServiceScope? = nil,
+        lifetime: Int? = nil, consoleIdle: Int? = nil
     ) throws -> String {
         let token = try newToken()
         let now = self.now()
         let session = Session(
-            owner: owner, account: account, credential: credential, idleLimit: consoleIdle ?? owner.idleLimit,
+            owner: owner, account: account, credential: credential, service: service, idleLimit: consoleIdle ?? owner.idleLimit,
             isOfConsole: consoleIdle != nil, lastUse: now, end: lifetime.map { now + .seconds($0) })
         let id = try id(token)
         let idlest: Session? = state.withLock { state in
@@ -191,6 +194,11 @@ package final class Sessions: Sendable {
     /// After a change of the owner's secret.
     package func endAll(of owner: Owner) {
         state.withLock { $0.filter { $0.owner != owner } }
+    }
+
+    /// Ends the sessions of these derived credentials.
+    func endServices(where hasEnded: (Owner, ServiceScope) -> Bool) {
+        state.withLock { $0.filter { session in session.service.map { hasEnded(session.owner, $0) } != true } }
     }
 
     /// Ends the sessions that have selected the account. The owner's other sessions can never select it again.

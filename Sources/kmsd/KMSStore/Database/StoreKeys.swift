@@ -8,6 +8,7 @@ package struct StoreKeys: Sendable {
     package let engine: CryptoEngine
     package let chain: AuditChain
     package let transientKeys: TransientKeys
+    package let serviceCredentials: ServiceCredentials
     package let rows: RowMACs
     package let revocations: Revocations
 
@@ -20,6 +21,7 @@ package struct StoreKeys: Sendable {
         self.engine = engine
         chain = try AuditChain(key: auditKey, in: engine.context)
         transientKeys = try TransientKeys(key: transientKey, in: engine.context)
+        serviceCredentials = try ServiceCredentials(key: transientKey, engine)
         rows = try RowMACs(key: auditKey, in: engine.context)
         revocations = try Revocations(key: auditKey, in: engine.context)
     }

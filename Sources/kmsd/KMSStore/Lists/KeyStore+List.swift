@@ -33,6 +33,8 @@ package struct KeyQuery: Sendable {
     package var account: String
     /// Only these groups; nil: all.
     package var groups: [String]?
+    /// Only these keys, with their earlier versions; nil: all.
+    package var keys: [String]?
     package var name: String?
     package var groupID: String?
     package var objType: ObjectType?
@@ -83,6 +85,7 @@ extension KeyQuery {
     func unfiltered(showsDestroyed: Bool) -> KeyQuery {
         var all = KeyQuery(account: account, groups: groups)
         (all.showsDestroyed, all.showsDeleted) = (showsDestroyed, showsDeleted)
+        all.keys = keys
         return all
     }
 
@@ -181,6 +184,10 @@ extension KeyStore {
         if let groups = query.groups {
             condition += " AND \(plus)group_id IN (SELECT value FROM json_each(?))"
             arguments += [try StoredJSON.text(groups)]
+        }
+        if let keys = query.keys {
+            condition += " AND substr(name, 1, instr(name || ?, ?) - 1) IN (SELECT value FROM json_each(?))"
+            arguments += [ServiceScope.versionMark, ServiceScope.versionMark, try StoredJSON.text(keys)]
         }
         if !query.showsDeleted { condition += " AND \(DeletionSchedule.isNotDeleted)" }
         let nameColumn = query.showsDeleted ? "json_extract(attributes, '$.name')" : "name"

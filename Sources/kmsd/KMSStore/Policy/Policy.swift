@@ -9,6 +9,7 @@ package import FortanixAPI
 /// - Its auditors read all of it and neither change nor use anything.
 /// - Its members have the groups in which they have a role: administrators of a group have all of it, auditors read.
 /// - Apps see the objects of their groups and need a permission there.
+/// - An app's services see only their own keys, and only sign and verify.
 package enum Policy {
     /// - Throws: 404 when the object is not visible, else 403 with the reason.
     package static func check(
@@ -36,6 +37,7 @@ package enum Policy {
 
     package static func isVisible(_ object: Sobject, to principal: Principal) -> Bool {
         guard object.acctID == principal.acctID else { return false }
+        guard principal.service?.includes(keyNamed: object.name ?? "") != false else { return false }
         return object.groupID.map { principal.sees(group: $0) } ?? principal.seesAllGroups
     }
 

@@ -43,6 +43,11 @@ package enum Principal: Sendable, Equatable {
         }
     }
 
+    /// Nil unless a service acts with a credential that is derived from its app's.
+    package var service: ServiceScope? {
+        if case .app(let app) = self { app.service } else { nil }
+    }
+
     package var seesAllGroups: Bool {
         switch self {
         case .app(let app): app.isAdministrative

@@ -36,6 +36,8 @@ package struct AppRecord: Sendable, Equatable {
     package var previous: PreviousSecret?
     /// Of the request at hand; not stored. See `Principal`.
     package var guardedGroups: Set<String> = []
+    /// Of the request at hand, if its credential is derived from the app's.
+    package var service: ServiceScope?
 
     /// The secret before the last reset, which works for a while.
     package struct PreviousSecret: Sendable, Equatable {
@@ -108,6 +110,7 @@ extension Shared<AppRecord> {
     /// Whether the app has one of the permissions in the group.
     package func may(_ permission: AppPermission, or other: AppPermission?, in group: String) -> Bool {
         guard let granted = value.groups[group] else { return false }
+        guard value.service == nil || permission == .sign || permission == .verify else { return false }
         guard let granted else { return true }
         return granted.contains(permission) || other.map(granted.contains) ?? false
     }

@@ -8,7 +8,8 @@ internal import KMSSupport
 /// What decides the access of one subject. Its JSON is a storage format, and has no secret in the clear.
 package enum Access: Codable, Sendable {
     package enum Kind: String {
-        case key, app, member, login, policy, account, plugin, tlsKey, census
+        case key, app, member, login, policy, account, plugin, tlsKey, census, service
+
     }
 
     /// Nil stands for a deleted subject.
@@ -23,6 +24,8 @@ package enum Access: Codable, Sendable {
     case tlsKey(certificate: Data, sealedKey: Data)
     /// The IDs of all apps, members and plugins at the upgrade from a release that recorded no deletion.
     case census(Set<String>, time: Timestamp)
+    /// The end of a service's credential. This entry is its only record.
+    case endedService
 
     package struct App: Codable, Sendable {
         let isEnabled: Bool
@@ -84,6 +87,7 @@ package enum Access: Codable, Sendable {
         case .account: .account
         case .tlsKey: .tlsKey
         case .census: .census
+        case .endedService: .service
         }
     }
 
@@ -112,6 +116,7 @@ package enum Access: Codable, Sendable {
         case .tlsKey:
             guard let row = try TLSIdentityStore.find(.server, in: db) else { return nil }
             self = .tlsKey(certificate: Data(row.certificate), sealedKey: Data(row.sealedKey))
+        case .service: self = .endedService
         case .census: self = .census(Set(try Self.deletable(in: db).map(\.id)), time: .now)
         }
     }
@@ -128,7 +133,7 @@ package enum Access: Codable, Sendable {
         case .tlsKey(let certificate, let sealedKey):
             let name = TLSIdentityStore.Name.server.rawValue
             return .tlsKey(certificate: certificate, sealedKey: try transform(sealedKey, .tlsKey(name: name)))
-        case .app(nil), .member, .plugin, .key, .policy, .account, .census: return self
+        case .app(nil), .member, .plugin, .key, .policy, .account, .census, .endedService: return self
         }
     }
 

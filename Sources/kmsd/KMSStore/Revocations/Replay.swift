@@ -87,6 +87,7 @@ package struct Replay {
             try TLSIdentityStore.set(
                 .server, .init(certificate: Array(certificate), sealedKey: box), in: db)
             return ["kmsd's TLS key: replaced"]
+        case .endedService: return []
         case .census(let ids, _):
             return try Access.deletable(in: db).filter { !ids.contains($0.id) }.flatMap {
                 try apply($0.deleted, to: $0.id)

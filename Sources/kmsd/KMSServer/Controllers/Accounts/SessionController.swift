@@ -44,9 +44,10 @@ struct SessionController {
     ///
     /// - Returns: its token.
     private func begin(_ login: Authenticator.AppLogin, _ context: KMSContext) async throws -> String {
-        let token = try core.sessions.create(.app(login.app.id), credential: login.credential)
-        let isValid = try await core.authenticator.app(login.app.id)?.accepts(login.credential) ?? false
-        try await confirm(token, if: isValid, of: .app(login.app), context)
+        let token = try core.sessions.create(.app(login.app.id), credential: login.credential, service: login.service)
+        let isAccepted = try await core.authenticator.app(login.app.id)?.accepts(login.credential) ?? false
+        let hasEnded = try await core.authenticator.hasEnded(login.service, ofApp: login.app.id)
+        try await confirm(token, if: isAccepted && !hasEnded, of: .app(login.app), context)
         return token
     }
 

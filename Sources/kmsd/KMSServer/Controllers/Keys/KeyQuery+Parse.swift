@@ -7,6 +7,7 @@ extension KeyQuery {
     /// The query string of GET /crypto/v1/keys. Unknown parameters are ignored.
     init(_ parameters: Query, _ principal: Principal) throws(KMSError) {
         self.init(account: principal.acctID, groups: principal.groups)
+        keys = principal.service?.keys
         name = parameters.text("name")
         label = parameters.text("pkcs11_label")
         creator = parameters.text("creator")?.lowercased()
@@ -17,7 +18,7 @@ extension KeyQuery {
         objType = try parameters.value("obj_type", as: ObjectType.self)
         (limit, offset) = try parameters.page()
         start = parameters.text("start")
-        if try parameters.flag("fold") { (folded, sort) = (FoldedList(), .name) }
+        if try parameters.flag("fold"), keys == nil { (folded, sort) = (FoldedList(), .name) }
         if let text = parameters.text("sort") { try setSort(text) }
         guard folded == nil || (start == nil && [.name, .lastUse].contains(sort)) else {
             throw .badRequest(
