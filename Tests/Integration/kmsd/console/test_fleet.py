@@ -86,11 +86,26 @@ def test_servers_are_listed_with_trouble_first(visitor, troubled):
     visitor.inspect("fleet-server")
 
     visitor.go("overview", "Overview")
+    expect(page.locator(".troubles .banner").first).to_contain_text(re.compile(f"web3: .*{CAUSE}"))
     visitor.inspect("fleet-overview")
     page.get_by_role("link", name="Show: 1 server is silent.").click()
     expect(names(page)).to_have_text(["web4"])
     for place in ("fleet/site?key=removed", "fleet/server?app=removed"):
         visitor.go(place, "Not found")
+
+
+def test_each_row_names_its_program(visitor, other):
+    site, server = other.add_site("mail.example.org", renewal="manual"), other.add_server("mail1")
+    services = [
+        site.entry(name=f"mail.example.org ({program})") | {"service": program} for program in ("dovecot", "postfix")
+    ]
+    server.report([site.entry(), *services])
+    programs = ("NGINX", "dovecot", "postfix")
+    visitor.go(f"fleet/site?key={site.key}", "mail.example.org")
+    expect(visitor.page.locator("tbody th")).to_contain_text([f"mail1: {program}" for program in programs])
+    visitor.inspect("fleet-programs")
+    names(visitor.page).first.click()
+    expect(visitor.page.locator("tbody th")).to_contain_text([f"mail.example.org: {program}" for program in programs])
 
 
 def test_clones_have_a_row_each_and_lists_have_pages(visitor, other):

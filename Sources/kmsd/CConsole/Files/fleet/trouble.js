@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Displays the trouble that kmsd has found with sites and servers (KMSFleet/Troubles).
 import { h, put } from "../dom.js";
-import { badge, banner, onReturn } from "../parts.js";
-import { fleetTable } from "./reports.js";
+import { badge, banner, name, onReturn } from "../parts.js";
+import { fleetTable, serverAddress } from "./reports.js";
 
 /** @typedef {import("./reports.js").Fleet} Fleet */
 /** @typedef {import("./reports.js").Server} Server */
@@ -10,6 +10,7 @@ import { fleetTable } from "./reports.js";
 /** @typedef {import("./reports.js").Trouble} Trouble */
 
 const number = new Intl.NumberFormat("en");
+const maxNamedServers = 3;
 
 /** @param {{ level: string }} finding */
 export const severityOf = ({ level }) => (level === "failure" ? "bad" : "warn");
@@ -24,8 +25,11 @@ export const withCode = (sentence) => sentence.split("`").map((part, index) => (
  * @param {Trouble} trouble
  * @param {string} text
  * @param {import("../dom.js").Child} [action]
+ * @param {Server[]} [servers]  those that have it
  */
-const advice = (trouble, text, action) => banner(h("span", {}, h("strong", {}, text), " ", ...withCode(trouble.remedy)), action, severityOf(trouble));
+const advice = (trouble, text, action, servers = []) => banner(h("span", {}, h("strong", {}, text), " ", ...withCode(trouble.remedy),
+  ...servers.slice(0, maxNamedServers).map((server) => h("small", { class: "remark" },
+    h("a", { href: serverAddress(server) }, name(server.name)), server.problem && ": ", server.problem && name(server.problem)))), action, severityOf(trouble));
 
 /**
  * What to do about each trouble of one site or server.
@@ -63,7 +67,8 @@ export function watchFleet() {
       const fleet = await fleetTable();
       put(summary, ...findings(fleet).map(({ trouble, count, href }) => {
         const text = `${number.format(count)} ${trouble.summary?.[count === 1 ? 0 : 1]}`;
-        return advice(trouble, text, h("a", { class: "button small", href, "aria-label": `Show: ${text}` }, "Show"));
+        const servers = fleet.servers.filter(({ troubles }) => troubles.includes(trouble));
+        return advice(trouble, text, h("a", { class: "button small", href, "aria-label": `Show: ${text}` }, "Show"), servers);
       }));
       return fleet;
     } catch (error) {

@@ -18,8 +18,11 @@ export async function server(place) {
   if (!server) return view(back, heading("Not found"), h("p", {}, "This server was removed, or is in a group that you cannot access."));
   const items = await servings({ app_id: server.app_id, host: server.host });
   const keys = new Set(sites.map(({ key }) => key));
-  const list = await servingList(place, { subject: "Site", items, sites, none: "It has reported no sites.", cell: ({ site }) =>
-    (keys.has(site.key) ? h("a", { href: siteAddress(site.key) }, name(site.name || site.key)) : name(site.name || site.key)) });
+  const list = await servingList(place, { subject: "Site", items, sites, none: "It has reported no sites.", cell({ site }) {
+    // A service's name ends with its program.
+    const title = name((site.service ? site.name.replace(` (${site.service})`, "") : site.name) || site.key);
+    return h("div", {}, keys.has(site.key) ? h("a", { href: siteAddress(site.key) }, title) : title, ": ", name(site.service ?? "NGINX"));
+  } });
   return view(back, heading(name(server.name), serverStatus(server)), adviceFor(server),
     panel("Details", facts([
       ["Problem", server.problem && name(server.problem)],
