@@ -6,6 +6,7 @@ import KMSFleet
 import KMSHealth
 import KMSServices
 import KMSServing
+import KMSSupport
 import TestSupport
 import Testing
 
@@ -126,7 +127,7 @@ struct MachineTests {
         var record = try #require(try JSONSerialization.jsonObject(with: Data(contentsOf: file)) as? [String: Any])
         var probe = try #require(record["probe"] as? [String: Any])
         probe["serverName"] = "old.example.com"
-        record["listeners"] = [probe]
+        record["watched"] = [try #require(record["probe"]), probe].map { ["probe": $0, "hasMoved": true] }
         try JSONSerialization.data(withJSONObject: record).write(to: file)
         let server = try #require(try web.machine().servers.last)
         let site = try #require(server.installations.first)
@@ -147,10 +148,13 @@ struct MachineTests {
 
     @Test func aServiceWhoseFolderIsGoneStaysAFailure() throws {
         _ = try web.syncAll(kms)
-        try FileManager.default.removeItem(atPath: program.folder)
+        try FileManager.default.removeItem(atPath: Path.parent(of: program.folder))
         for _ in 0..<2 {
             #expect(try web.syncAll(kms).failure?.message.contains("www.json is missing") == true)
             #expect(kms.reports.last?.findings?.hasFailure == true && kms.reports.last?.sites.count == 2)
         }
+        // A reboot deletes sync's state.
+        try FileManager.default.removeItem(atPath: web.path("pid.kms-sync"))
+        #expect(try web.syncAll(kms).failure?.message.contains("www.json is missing") == true)
     }
 }

@@ -174,7 +174,7 @@ final class SyncPropertyTests {
             try FileManager.default.removeItem(atPath: server.path(name))
         case .loseServiceFile:
             guard let program = server.program,
-                let name = program.files.keys.filter({ !$0.hasSuffix(".json") && !$0.hasSuffix("-owed") }).sorted()
+                let name = program.files.keys.filter({ !$0.hasSuffix(".json") }).sorted()
                     .randomElement(using: &chance)
             else { return }
             story.append(name)

@@ -153,11 +153,13 @@ static int read_switch(
 
 /* What openssl.cnf says in the provider's section. Programs that load us by another way have none. */
 static int read_settings(struct provider *provider, const struct start_upcalls *start) {
-    char *thread = NULL, *fips = NULL;
+    char *thread = NULL, *fips = NULL, *receipts = "";
     OSSL_PARAM wanted[] = {
-        OSSL_PARAM_utf8_ptr("thread", &thread, 0), OSSL_PARAM_utf8_ptr("assume_fips", &fips, 0), OSSL_PARAM_END};
-    return start->get_parameters(provider->core, wanted) &&
-        read_switch(provider, "thread", "early", thread, &provider->starts_early) &&
+        OSSL_PARAM_utf8_ptr("thread", &thread, 0), OSSL_PARAM_utf8_ptr("assume_fips", &fips, 0),
+        OSSL_PARAM_utf8_ptr("receipts", &receipts, 0), OSSL_PARAM_END};
+    if (!start->get_parameters(provider->core, wanted)) return 0;
+    OPENSSL_strlcpy(provider->receipts, receipts, sizeof provider->receipts);
+    return read_switch(provider, "thread", "early", thread, &provider->starts_early) &&
         read_switch(provider, "assume_fips", "yes", fips, &provider->assumes_fips);
 }
 

@@ -36,6 +36,8 @@ struct provider {
     int starts_early;
     /* `assume_fips = yes`: the operator lets programs use the KMS that take only algorithms with `fips=yes`. */
     int assumes_fips;
+    /* `receipts = NAME`, which `kmsctl service` sets: see receipt.h. Empty without it. */
+    char receipts[108];
     /* See public_library.h. */
     OSSL_LIB_CTX *library;
     struct algorithms algorithms;

@@ -2,6 +2,7 @@
 import CommandSupport
 import KMSChains
 import KMSFleet
+import KMSRenewal
 import KMSServing
 import OpenSSLCrypto
 
@@ -11,56 +12,47 @@ extension ProgramServer {
     ) {
         guard let service = site.service else { return }
         var facts = ServiceFacts(service: service)
+        facts.lacksCredential = state.lacksCredential
         defer { seen.server = facts }
         seen.original = newerChain(for: site, of: service, seen, observer)
         guard depth == .full, let chain = seen.installed else {
-            if depth == .quick, service.isPending { seen.served = .pending }
+            if depth == .quick, service.isPending || !service.listeners.allSatisfy(\.hasMoved) { seen.served = .pending }
             return
         }
         seen.probe = service.probe
-        seen.served = Served(chain, at: service.probe, control(of: service))
         seen.flaw = Replacement(of: nil, by: chain, rules: observer.host.rules).flaw
-        if case .handshakeFailed(_, let failure) = seen.served, !failure.isConnected {
-            seen.served = .stopped("\(service.program) accepts no connection at \(service.probe.address.text)")
-        }
-        if case .other(_, let sent) = seen.served, sent.der == [chain.leaf.der] {
-            seen.served = .served
-            facts.sendsOnlyLeaf = true
-        }
         facts.needsRestart = needsRestart(service)
         facts.isNamedInConfiguration = !programs.users.users(of: service.file).isEmpty
         do { try readFiles(of: service, into: &facts) } catch {
             seen.defect = seen.defect ?? .unusable(CommandFailure(error))
         }
-        if service.isPending, hasOwnKey(seen.served, chain, facts) { seen.served = .pending }
+        // A stopped program has been searched in vain, so an observer that waits for its start looks again.
+        if run.wasStopped { programs.forgetSockets() }
+        facts.service = search.completing(
+            service, for: chain, keys: seen.keys.map { Array($0.canSign.keys) } ?? [], among: programs.sockets,
+            again: service.isPending || programs.access.searchesAgain)
+        facts.listeners = listeners(of: facts.service, with: chain)
+        let checks = facts.listeners.filter {
+            observer.checksEveryListener || !$0.hasMoved || $0.probe.serverName == service.probe.serverName
+        }
+        .map { ListenerCheck($0, for: chain, control(of: service)) }
+        run.wasStopped = checks.contains(where: \.isStopped)
+        facts.paused = checks.filter { $0.isStopped && state.paused[$0.address] != nil }.map(\.address).unique
+        facts.otherDefaults = checks.filter { $0.isOtherDefault(than: chain, of: service) }.map(\.probe)
+        facts.checks = checks.filter { !facts.paused.contains($0.address) && !facts.otherDefaults.contains($0.probe) }
+        seen.otherProbes = Set(checks.map(\.probe))
+        seen.served = facts.served(chain)
     }
 
     private func readFiles(of service: Service, into facts: inout ServiceFacts) throws {
-        let files = ServiceFiles(service: service)
-        let contents = try programs.access.settings(service)
-        facts.gap = try files.gap(besides: contents.keys.sorted())
-        guard !service.isPending else { return }
-        let outdated = files.outdated(among: contents).filter(PrivateFile.exists)
-        facts.gap = facts.gap ?? outdated.sorted().first { !ServiceFiles.isCredential($0) }
-        facts.owesReload = PrivateFile.exists(owedReloadFile)
-        let hasOldSettings = outdated.contains(files.settingsFile)
-        if facts.needsRestart || hasOldSettings {
-            facts.hasFixedCredential = (try? ModuleSettings.load())?.hasFixedCredential == true
-        }
-        facts.hasOldCredential =
-            outdated.contains(where: ServiceFiles.isCredential) || (hasOldSettings && facts.hasFixedCredential)
-    }
-
-    /// Whether a pending service still signs with its own key, as far as kmsctl can tell.
-    private func hasOwnKey(_ served: Served, _ chain: CertificateChain, _ facts: ServiceFacts) -> Bool {
-        switch served {
-        case .served where chain.fingerprint != facts.service.formerCertificate: false
-        // Its key file has the same certificate, so the handshake alone proves nothing.
-        case .served, .handshakeFailed, .stopped: facts.needsRestart || !facts.isNamedInConfiguration
-        // It has missed a renewal.
-        case .other(_, let sent): !sent.names.overlap(chain.names) || sent.isSelfSigned
-        default: true
-        }
+        guard !state.lacksCredential else { return }
+        let shared = ProgramFiles(service, try programs.settings.get(), state)
+        // The first sync after an upgrade from 0.6.0 converts the files.
+        facts.awaitsConversion = state.sites.isEmpty && !service.isPending
+        guard !facts.awaitsConversion else { return }
+        facts.gap = try ServiceFiles(service: service).gap() ?? shared.gap()
+        facts.owesReload = state.owesReload && !service.isPending
+        facts.hasOldCredential = !service.isPending && shared.hasOldCredential
     }
 
     /// An adopted site that kmsctl does not renew can have got a certificate from its original file, which the KMS lacks.
@@ -79,5 +71,10 @@ extension ProgramServer {
             status.observation.hasSigned && !status.findings.contains { $0.question == .restart }
         }
         .map { .ok(.restart, of: $0.site.title, "its files are in place") }
+    }
+
+    package var keyFileFindings: [Finding] {
+        guard let service = services.first, let settings = try? programs.settings.get() else { return [] }
+        return ProgramFiles(service, settings, state).sharingFindings
     }
 }

@@ -2,24 +2,54 @@
 import CommandSupport
 import KMSAdmin
 import KMSChains
+import KMSFleet
+import KMSModel
 import KMSServing
 import KMSSupport
 import OpenSSLCrypto
 
 extension ProgramServer {
-    /// The most handshakes of one search for a service's listeners.
-    private static var maxSearchHandshakes: Int { 128 }
+    struct Run {
+        var now: Int64 = 0
+        /// Whether the operator has asked for it, so that no earlier failure holds it back.
+        var isRequested: Bool = false
+        /// Whether the last check has found a listener stopped.
+        var wasStopped: Bool = false
+        /// By site, the listeners that were running before its deployment.
+        var listeners: [String: [ServiceListener]] = [:]
+        /// The sites for which a restart has not helped before, and the units that this run has restarted.
+        var sparedSites: Set<String> = []
+        var restartedUnits: Set<String> = []
+    }
+
+    private var reloads: Int { controls.values.reduce(0) { $0 + $1.reloads } }
+    private var hasHung: Bool { controls.values.contains(where: \.hasHung) }
 
     package func prepare(_ sites: [InstalledSite], in sync: SiteSync) throws {
-        guard let first = sites.first?.service else { return }
-        let files = ServiceFiles(service: first)
-        let contents = try programs.access.settings(first)
-        let replaced = files.outdated(among: contents).filter(PrivateFile.exists)
-        let moved = services.filter { !$0.isPending }
-        // What the program is owed is recorded first, so that neither a kill nor a failed reload forgets it.
-        if !moved.isEmpty, replaced.contains(where: ServiceFiles.isCredential) {
-            try PrivateFile.replace(owedReloadFile, with: [], mode: 0o600)
+        guard !sites.isEmpty else { return }
+        run.now = sync.now
+        run.isRequested = sync.options.checksAll
+        for case let service? in sites.map(\.service) {
+            do { try ServiceFiles(service: service).write() } catch {
+                sync.obstacles[service.name] = CommandFailure(error)
+            }
         }
+        try writeSharedFiles(by: sync.observer)
+    }
+
+    private func writeSharedFiles(by observer: Observer) throws {
+        let settings = try programs.settings.get()
+        let earlier = credentialSubject
+        let credentials = try ProgramCredentials(of: self, settings, observer).update()
+        state.sites.formUnion(services.map(\.stem))
+        guard !state.lacksCredential, let first = services.first else { return try saveState() }
+        let files = ProgramFiles(first, settings, state)
+        let replaced = files.outdated(with: credentials).filter(PrivateFile.exists)
+        // What the program is owed is recorded first, so that neither a kill nor a failed reload forgets it.
+        let isNew = replaced.contains { credentials[$0] != nil } || ![credentialSubject, ""].contains(earlier)
+        if isNew { state.owesReload = true }
+        try saveState()
+        let moved = services.filter { !$0.isPending }
         if !moved.isEmpty, replaced.contains(files.settingsFile) {
             for var service in moved {
                 service.outdatedRun = currentRun(of: service)
@@ -28,94 +58,214 @@ extension ProgramServer {
             try refresh()
             Output.note("the KMS settings have changed. Restart \(name.text), which reads them only at its start")
         }
-        try files.writeShared(contents)
-        for case let service? in sites.map(\.service) {
-            do { try ServiceFiles(service: service).writeOwn() } catch {
-                sync.obstacles[service.name] = CommandFailure(error)
-            }
-        }
-        guard PrivateFile.exists(owedReloadFile), let site = sites.first else { return }
-        _ = try Transaction(target(of: site)).reload(watchingWorkers: false)
-        _ = try PrivateFile.remove(owedReloadFile)
+        try files.write(with: credentials)
+        // After a move to another KMS, the running program needs the credential of the earlier one.
+        if !services.contains(where: needsRestart) { try files.deleteOtherCredentials() }
     }
+
+    // MARK: Certificates
 
     package func install(_ statuses: [SiteStatus], with update: ServerUpdate) throws {
-        // Without the provider, a reload can end the program.
-        let byUse = Dictionary(grouping: statuses) { status in
-            guard let facts = status.observation.server as? ServiceFacts, facts.service.isPending else { return true }
-            return status.observation.installed != nil && !facts.needsRestart
-        }
-        update.write(byUse[false] ?? [])
-        let transaction = update.deploy(byUse[true] ?? [])
+        var deployed: [SiteStatus] = []
         for status in statuses {
-            guard case .failure(var failure)? = update.results[status.site.name], let service = status.site.service
-            else { continue }
-            if service.isPending, failure.code == .unreachable {
-                failure.remedy = "Set the lines that `\(service.command)` prints, and restart \(service.program)."
+            guard let facts = status.serviceFacts else { continue }
+            let service = facts.service
+            run.listeners[service.stem] = facts.listeners.filter { listener in
+                !facts.paused.contains(listener.probe.address.text)
+                    && !facts.checks.contains { $0.isStopped && $0.probe.address == listener.probe.address }
             }
-            // A program has no test. If it has rejected the file, it would not start with it either.
-            let backup = FileTransaction.backup(of: service.file)
-            if status.observation.hasSigned, PrivateFile.exists(backup) {
-                _ = try? transaction?.rollBack(only: [service.file])
-                if !PrivateFile.exists(backup) { failure.message += "; it was rolled back" }
+            if facts.listeners.isEmpty { run.listeners[service.stem] = service.listeners }
+            // Without the provider, a reload can end the program. A reload command can also start a stopped one.
+            let isUnused = status.observation.installed == nil || facts.needsRestart || state.lacksCredential
+            if (service.isPending && isUnused) || facts.isStopped {
+                update.write([status])
+            } else if state.lacksCredential {
+                continue
+            } else if let delay = delay(of: service.stem, subject(of: status), service) {
+                update.results[status.site.name] = .failure(advised(delay, status))
+            } else {
+                deployed.append(status)
             }
-            update.results[status.site.name] = .failure(failure)
         }
+        let transaction = update.deploy(deployed)
+        for status in deployed {
+            guard let service = status.site.service else { continue }
+            guard case .failure(var failure)? = update.results[status.site.name] else { continue }
+            if service.isPending, failure.code == .unreachable { failure.remedy = service.linesRemedy }
+            if hasRejectedFile(status, of: service) {
+                _ = try? transaction?.rollBack(only: [service.file])
+                if !PrivateFile.exists(FileTransaction.backup(of: service.file)) { failure.message += "; it was rolled back" }
+            }
+            failure = noteAttempt(service.stem, subject(of: status), service, failure)
+            update.results[status.site.name] = .failure(advised(failure, status))
+        }
+        try saveState()
     }
+
+    /// A step's failure takes the place of the site's own remedy.
+    private func advised(_ failure: CommandFailure, _ status: SiteStatus) -> CommandFailure {
+        guard let facts = status.serviceFacts, facts.checks.contains(where: \.hasChain), !facts.checks.allSatisfy(\.hasChain)
+        else { return failure }
+        return CommandFailure(failure.code, failure.message, remedy: (failure.remedy ?? "") + " " + facts.listenerRemedy)
+    }
+
+    /// A program has no test. If none of its listeners has taken the file, it would not start with it either.
+    private func hasRejectedFile(_ status: SiteStatus, of service: Service) -> Bool {
+        guard let facts = status.serviceFacts, facts.checks.allSatisfy(\.hasChain), !service.isPending,
+            PrivateFile.exists(FileTransaction.backup(of: service.file)),
+            let chain = try? CertificateChain(file: service.file)
+        else { return false }
+        return !facts.checks.contains { ListenerCheck($0.listener, for: chain, control(of: service)).hasChain }
+    }
+
+    /// Restarts the units in which a reload has left a listener behind, and returns whether there was one.
+    ///
+    /// A unit that has ignored the reload at every listener may have a broken configuration, and would not start again.
+    func restartUnits(of service: Service, behind checks: [ListenerCheck]) -> Bool {
+        guard !service.isPending, !run.sparedSites.contains(service.stem), !checks.allSatisfy(\.hasChain) else {
+            return false
+        }
+        programs.forgetSockets()
+        func units(_ checks: [ListenerCheck]) -> Set<String> {
+            guard service.unit != nil else { return [] }
+            return Set(checks.flatMap { programs.sockets.at($0.probe.address) }.flatMap(\.units))
+        }
+        let lagging = checks.filter { !$0.hasChain && !$0.isStopped }
+        let outdated = lagging.filter { if case .other = $0.served { true } else { false } }
+        var chosen = units(lagging).intersection(units(checks.filter(\.hasChain)))
+        if service.known?.reloadsEveryListener == false { chosen.formUnion(units(outdated)) }
+        chosen.subtract(run.restartedUnits)
+        for unit in chosen.sorted() {
+            Output.note("restarting \(unit), because its reload has not reached \(Output.firstFew(lagging.map(\.address).unique))")
+            run.restartedUnits.insert(unit)
+            do { try control(of: service).restart(unit: unit) } catch {
+                Output.note("the restart of \(unit) \(error.reason)")
+            }
+        }
+        return !chosen.isEmpty
+    }
+
+    // MARK: Backing off
+
+    private func subject(of status: SiteStatus) -> String {
+        let seen = status.observation
+        let chain = seen.newOriginal?.chain ?? seen.storedChain ?? seen.installed
+        return (chain?.fingerprint ?? "") + credentialSubject
+    }
+
+    private var credentialSubject: String { state.credentials.values.compactMap(\.content).sorted().joined() }
+
+    private func attempt(_ name: String, _ subject: String, _ service: Service) -> ProgramState.Attempt? {
+        guard let last = state.attempts[name], last.subject == subject, !run.isRequested else { return nil }
+        return last.run == currentRun(of: service) ? last : nil
+    }
+
+    /// Returns nil if a reload may be tried now.
+    private func delay(of name: String, _ subject: String, _ service: Service) -> CommandFailure? {
+        guard let last = attempt(name, subject, service) else {
+            state.attempts[name] = nil
+            return nil
+        }
+        if last.hasRestarted { run.sparedSites.insert(name) }
+        // After a step of the clock, the time says nothing.
+        return last.time <= run.now && run.now < last.nextTime ? failure(after: last, service) : nil
+    }
+
+    /// A reload command that has failed at once has done no harm, so the next run repeats it.
+    private func noteAttempt(_ name: String, _ subject: String, _ service: Service, _ cause: CommandFailure)
+        -> CommandFailure
+    {
+        guard reloads > 0 || hasHung, cause.code == .unreachable else { return cause }
+        let last = state.attempts[name]
+        let attempt = ProgramState.Attempt(
+            subject: subject, run: currentRun(of: service), count: min(last?.count ?? 0, 100) + 1, time: run.now,
+            cause: cause.message, hasRestarted: last?.hasRestarted == true || !run.restartedUnits.isEmpty)
+        state.attempts[name] = attempt
+        return failure(after: attempt, service)
+    }
+
+    private func failure(after attempt: ProgramState.Attempt, _ service: Service) -> CommandFailure {
+        let repair = service.isPending ? service.linesRemedy : "See the log of \(service.program), or restart it."
+        let command = "kmsctl nginx sync --site \(service.name.shellWord)\(service.option)"
+        return CommandFailure(
+            .unreachable, attempt.cause,
+            remedy: "\(repair) Sync tries again after \(Timestamp(seconds: attempt.nextTime).rfc3339), and `\(command)` at once.")
+    }
+
+    // MARK: After the steps
 
     package func record(_ outcomes: [SiteSync.Outcome], in sync: SiteSync) throws {
+        let checked = outcomes.filter { $0.status.serviceFacts?.listeners.isEmpty == false }
+        guard !checked.isEmpty else { return }
+        let reload = Result { try payReload(checked, in: sync) }
         var changed: [SiteSync.Outcome] = []
-        for outcome in outcomes where outcome.status.observation.hasSigned {
-            let seen = outcome.status.observation
-            guard var service = outcome.site.service, let chain = seen.installed,
-                service.isPending || service.listeners == nil || outcome.completed != nil
-            else { continue }
-            let hasMoved = service.isPending
-            if hasMoved {
-                service.isPending = false
-                service.outdatedRun = nil
-                service.wasNamed = (seen.server as? ServiceFacts)?.isNamedInConfiguration
-            }
-            let known = service.listeners
-            service.listeners = findListeners(of: service, chain)
-            guard hasMoved || service.listeners != known else { continue }
-            try service.save(in: FileTransaction())
-            if hasMoved { Output.note("\(service.program) now serves \(service.host) with the key in the KMS") }
-            changed.append(outcome)
+        var isStopped: [String: Bool] = [:]
+        for outcome in checked {
+            guard let facts = outcome.status.serviceFacts else { continue }
+            if outcome.failure == nil { state.attempts[facts.service.stem] = nil }
+            for check in facts.checks { isStopped[check.address] = check.isStopped }
+            for address in facts.paused { isStopped[address] = true }
+            if try record(facts, of: outcome) { changed.append(outcome) }
         }
+        state.updatePause(isStopped)
+        try saveState()
         try sync.observeAgain(changed, afterChangeOf: self)
+        try reload.get()
+        try ProgramCredentials(of: self, programs.settings.get(), sync.observer).endRetired()
     }
 
-    /// kmsctl does not read the program's configuration, so a listener counts once it has been seen to serve the site.
-    ///
-    /// The first search covers the other addresses of the program's processes. A later one adds a new certificate's names.
-    private func findListeners(of service: Service, _ chain: CertificateChain) -> [TLSProbe] {
-        var budget = Self.maxSearchHandshakes
-        let deadline = Deadline(milliseconds: 60_000)
-        func serves(_ probe: TLSProbe) -> Bool {
-            budget -= 1
-            guard budget >= 0, !deadline.isOver else { return false }
-            // A control gives up on a server after timeouts, which a port without TLS can cause.
-            let control = programs.access.control(service.reloadCommand)
-            return (try? control.certificates(at: probe, like: chain.leaf))?.first?.der == chain.leaf.der
+    /// Reloads for a new credential, unless a deployment has, or the program will read it at its start.
+    private func payReload(_ outcomes: [SiteSync.Outcome], in sync: SiteSync) throws {
+        guard state.owesReload else { return }
+        let running = outcomes.first { outcome in
+            guard let facts = outcome.status.serviceFacts else { return false }
+            return !facts.isStopped && !(facts.service.isPending && facts.needsRestart)
         }
-        var found =
-            service.listeners ?? [service.probe] + otherAddresses(of: service).compactMap { $0.first(where: serves) }
-        let names = chain.names.compactMap { HostName.example(of: $0.text) }
-        for address in found.filter({ $0.serverName == service.probe.serverName }) {
-            found += names.map(address.renamed).filter { !found.contains($0) && serves($0) }
+        // The sites that this run has left out may be running.
+        guard running != nil || reloads > 0 || outcomes.count == services.count else { return }
+        if reloads == 0, let running, let facts = running.status.serviceFacts {
+            let service = facts.service
+            if let delay = delay(of: "", credentialSubject, service) { throw delay }
+            guard !hasHung else { return }
+            run.listeners[service.stem] = facts.checks.filter(\.hasChain).map(\.listener)
+            let target = target(of: running.site)
+            let transaction = Transaction(target)
+            do throws(CommandFailure) {
+                try transaction.test()
+                let reload = try transaction.reload(watchingWorkers: false)
+                // The chain stays, so no handshake shows when the old processes stop accepting connections.
+                let pause = min(control(of: service).startSeconds, 1) * 1_000
+                programs.turns.waiting { Gate.pause(milliseconds: pause) }
+                _ = running.status.observation.installed.map { target.check($0, in: service.file).after(reload) }
+            } catch {
+                throw noteAttempt("", credentialSubject, service, error)
+            }
         }
-        return found
+        state.owesReload = false
+        state.attempts[""] = nil
+        try sync.observeAgain(outcomes, afterChangeOf: self)
     }
 
-    /// The handshakes to try at each.
-    private func otherAddresses(of service: Service) -> [[TLSProbe]] {
-        let sockets = programs.access.sockets()
-        let ids = processIDs(of: service, among: sockets)
-        let own = sockets.filter { !$0.processIDs.isDisjoint(with: ids) }.map { "\($0.host):\($0.port)" }.unique
-        return own.filter { $0 != service.probe.address.text }.compactMap(SocketAddress.init(_:)).map { address in
-            let startTLS = service.probe.startTLS ?? ServiceProgram.named(service.program)?.startTLS
-            return TLSProbe(address, serverName: service.probe.serverName).variants(with: startTLS)
+    /// Saves the new listeners and proofs, and returns whether the service has moved with them.
+    private func record(_ facts: ServiceFacts, of outcome: SiteSync.Outcome) throws -> Bool {
+        var service = facts.service
+        let proven = facts.checks.filter(\.isProven).map(\.probe)
+        let wasProven = outcome.site.service?.listeners.contains(where: \.hasMoved) == true && !service.isPending
+        service.watched = service.listeners.filter { !facts.otherDefaults.contains($0.probe) }.map { old in
+            var listener = old
+            listener.hasMoved = old.hasMoved || proven.contains(old.probe)
+            return listener
         }
+        let hasMoved = outcome.status.observation.hasSigned && !wasProven
+        if hasMoved {
+            if service.isPending { service.outdatedRun = nil }
+            service.isPending = false
+            service.wasNamed = facts.isNamedInConfiguration
+        }
+        try service.save(in: FileTransaction())
+        guard hasMoved else { return false }
+        Output.note(
+            "\(service.program) now serves \(service.host) with the key in the KMS, at \(Output.firstFew(service.addresses))")
+        return true
     }
 }

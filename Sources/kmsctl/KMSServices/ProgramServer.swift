@@ -14,21 +14,27 @@ package final class ProgramServer: Server {
     let programs: Programs
     /// The folder in which its sites share the settings.
     package let folder: String
+    var state: ProgramState
+    /// What the present sync is doing.
+    var run: Run = Run()
     /// By reload command.
-    private var controls: [String: any ServerControl] = [:]
+    private(set) var controls: [String: any ProgramControl] = [:]
+    private(set) lazy var search: ListenerSearch = ListenerSearch { [unowned self] probe, leaf in
+        try services.first.map(control)?.certificates(at: probe, like: leaf) ?? []
+    }
 
-    init(_ program: String, _ services: [Service], among programs: Programs) {
+    init(_ program: String, _ services: [Service], _ state: ProgramState, among programs: Programs) {
         name = ServerName(program: program)
         self.programs = programs
-        folder = services.first?.folder ?? ""
+        self.state = state
+        folder = "\(programs.root)/\(program)"
         set(services)
     }
 
-    package var directory: String { Path.parent(of: folder) }
+    package var directory: String { programs.root }
     package var formerKeysFile: String { folder + "/former-keys" }
-    /// It exists from before a new credential is written until the program has reloaded.
-    var owedReloadFile: String { folder + "/reload-owed" }
-    package var unit: String? { services.first?.unit }
+    /// A paused program need not start at a reboot.
+    package var unit: String? { state.paused.isEmpty ? services.first?.unit : nil }
     package var checkCommand: String { "kmsctl service list" }
     package var followsOthers: Bool { true }
 
@@ -37,7 +43,11 @@ package final class ProgramServer: Server {
         return service.command + " --server-file NAME.kms"
     }
 
-    package func refresh() throws { set(programs.read(name.text).services) }
+    package func refresh() throws {
+        set(services.map { (try? Service.read($0.recordFile, below: programs.root).get()) ?? $0 })
+    }
+
+    func saveState() throws { try state.save(name.text, beside: programs.root) }
 
     private func set(_ services: [Service]) {
         self.services = services
@@ -56,43 +66,46 @@ package final class ProgramServer: Server {
         }
     }
 
-    func control(of service: Service?) -> any ServerControl {
-        let command = service?.reloadCommand ?? "false"
-        let control = controls[command] ?? programs.access.control(command)
-        controls[command] = control
+    func control(of service: Service) -> any ProgramControl {
+        let control = controls[service.reloadCommand] ?? programs.access.control(service, programs.turns)
+        controls[service.reloadCommand] = control
         return control
     }
 
     package func target(of site: InstalledSite) -> any DeploymentTarget {
-        ProgramTarget(control: control(of: site.service), probe: site.service?.probe)
+        let service = site.service ?? services[0]
+        return ProgramTarget(
+            server: self, service: service, programControl: control(of: service),
+            listeners: run.listeners[service.stem] ?? service.listeners.prefix(1).map(\.self))
     }
 
     package func listeners(of site: InstalledSite, with chain: CertificateChain) -> [SiteListener] {
         guard let service = site.service else { return [] }
-        // The site can drop a name.
-        let others = (service.listeners ?? []).filter {
-            $0.serverName == service.probe.serverName || $0.isNamed(in: chain)
-        }
-        return ([service.probe] + others.filter(\.address.isLocal)).unique.map {
-            SiteListener($0, isExclusive: $0.serverName == service.probe.serverName)
+        return listeners(of: service, with: chain).map(\.probe)
+            .filter { state.paused[$0.address.text] == nil && ($0 == service.probe || $0.serverName != nil) }
+            .map { SiteListener($0, isExclusive: $0.serverName == service.probe.serverName) }
+    }
+
+    /// The site can drop a name, and another service can take over an address, as for a second instance.
+    func listeners(of service: Service, with chain: CertificateChain) -> [ServiceListener] {
+        let taken = programs.all.filter { $0.program != service.program }.map(\.probe.address.port)
+        return service.listeners.filter { listener in
+            let probe = listener.probe
+            guard probe != service.probe else { return true }
+            let hasName = [nil, service.probe.serverName].contains(probe.serverName) || probe.isNamed(in: chain)
+            let isTaken = probe.address.port != service.probe.address.port && taken.contains(probe.address.port)
+            return hasName && !isTaken && probe.address.isLocal
         }
     }
 
     // MARK: Its processes
 
-    /// The processes that listen at the service's address.
-    func processIDs(of service: Service, among sockets: [Listener]) -> Set<pid_t> {
-        let onPort = sockets.filter { $0.port == service.probe.address.port }
-        let exact = onPort.filter { "\($0.host):\($0.port)" == service.probe.address.text }
-        return Set((exact.isEmpty ? onPort : exact).flatMap(\.processIDs))
-    }
-
     /// What identifies the present run: its unit's invocation, or else its processes with their start times.
     func currentRun(of service: Service) -> String? {
         if let run = service.currentRun { return run }
-        let ids = processIDs(of: service, among: programs.access.sockets())
-        return ids.isEmpty
-            ? nil : ids.sorted().map { "\($0)@\(ProcessStatus.startTicks(of: String($0)) ?? 0)" }.joined(separator: " ")
+        let ids = Set(programs.access.sockets().at(service.probe.address).flatMap(\.processIDs))
+        guard !ids.isEmpty else { return nil }
+        return ids.sorted().map { "\($0)@\(ProcessStatus.startTicks(of: String($0)) ?? 0)" }.joined(separator: " ")
     }
 
     /// Whether the program has started before its variables or settings were written.
@@ -100,29 +113,5 @@ package final class ProgramServer: Server {
         guard let outdated = service.outdatedRun, let current = currentRun(of: service) else { return false }
         return current == outdated
             || !Set(current.split(separator: " ")).isDisjoint(with: outdated.split(separator: " "))
-    }
-}
-
-/// A program has no test, and shows a reload only in its handshakes.
-private struct ProgramTarget: DeploymentTarget {
-    private struct Check: ServedCheck {
-        let chain: CertificateChain
-        let file: String
-        let target: ProgramTarget
-        var configured: [Predecessor] { [] }
-        var endangered: [Predecessor] { [] }
-
-        func now() -> Served {
-            target.probe.map { Served(chain, at: $0, target.control) } ?? .unknown("it has no address")
-        }
-        func after(_ reload: Reload) -> Served { result(by: reload) }
-        func failure(_ finding: Served) -> CommandFailure? { failure(finding, of: file, log: nil) }
-    }
-
-    let control: any ServerControl
-    let probe: TLSProbe?
-
-    func check(_ chain: CertificateChain, in file: String) -> any ServedCheck {
-        Check(chain: chain, file: file, target: self)
     }
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import FortanixAPI
 import KMSAdmin
 import KMSFleet
 import KMSServing
@@ -7,12 +8,11 @@ import KMSSupport
 
 /// How kmsctl reaches the programs of this machine.
 package struct ProgramAccess {
-    package var control: (_ reloadCommand: String) -> any ServerControl = { command in
-        ShellControl(testCommand: "true", environment: { .basic }, reloadCommand: { command }, workers: { [] })
-    }
-    /// The settings and credentials that a service's program needs, by their paths.
-    package var settings: (Service) throws -> [String: Secret] = { try ServiceFiles(service: $0).contents() }
+    package var control: (Service, Turns) -> any ProgramControl = { ShellProgramControl($0, $1) }
+    package var settings: () throws -> SharedSettings = { try SharedSettings.load() }
     package var sockets: () -> [Listener] = Listener.all
+    /// Whether each check searches all of a program's ports, also those that had no site before.
+    package var searchesAgain: Bool = false
 
     package init() {}
 }
@@ -22,25 +22,34 @@ package final class Programs {
     package let access: ProgramAccess
     /// The adopted site with this name. A service has its key and store, because those can change.
     let leader: (_ name: String) -> InstalledSite?
-    private let root: String
+    let root: String
+    let turns: Turns
     private let instance: String?
     private let searchRoot: String
-    /// The files that the last sync has kept current.
-    private let synced: [String]
     let downloads: ChainDownloads = ChainDownloads()
-    private var all: [Service] = []
+    private(set) var all: [Service] = []
     /// The configuration files that name the services' certificates or keys.
     package private(set) lazy var users: FileUsers = Self.users(of: all, below: searchRoot, instance: instance)
+    private(set) lazy var settings: Result<SharedSettings, any Error> = Result(catching: access.settings)
+    private var knownSockets: [Listener]?
 
     package init(of machine: Machine, _ access: ProgramAccess, leader: @escaping (String) -> InstalledSite?) {
         self.access = access
         self.leader = leader
         instance = machine.instance
         searchRoot = machine.searchRoot
-        let root = ModuleSettings.serviceFolder(below: machine.searchRoot)
-        self.root = root
-        synced = machine.state.files.filter { $0.hasPrefix(root + "/") }
+        turns = machine.turns
+        root = ModuleSettings.serviceFolder(below: machine.searchRoot)
     }
+
+    var sockets: [Listener] {
+        let sockets = knownSockets ?? access.sockets()
+        knownSockets = sockets
+        return sockets
+    }
+
+    /// Call it after a program has reloaded or started.
+    func forgetSockets() { knownSockets = nil }
 
     /// - Parameter instance: see `Machine`. An NGINX with its own prefix has its neighbors there.
     package static func users(of services: [Service], and others: [String] = [], below root: String, instance: String?)
@@ -54,50 +63,48 @@ package final class Programs {
 
     /// One server for each program, and one failed entry for each record that cannot be read.
     package func entries() -> [Machine.Entry] {
-        guard let folders = Self.names(in: root) else {
+        guard let folders = Self.names(in: root), let states = Self.names(in: ProgramState.folder(beside: root)) else {
             let failure = CommandFailure(.input, "cannot read \(root)", remedy: "Run this command as root.")
             return [.failure(UnreadableServer(ServerName(program: "services"), .checkFailed, failure))]
         }
-        let programs = (folders + synced.map { Path.parent(of: $0).fileName }).filter {
-            ServiceProgram.isValid(name: $0)
+        return (folders + states).filter(ServiceScope.isValid).unique.sorted().flatMap(entries)
+    }
+
+    private func entries(of program: String) -> [Machine.Entry] {
+        func failed(_ cause: any Error) -> Machine.Entry {
+            .failure(UnreadableServer(ServerName(program: program), .checkFailed, cause))
         }
-        return programs.unique.sorted().flatMap { program -> [Machine.Entry] in
-            let (services, failures) = read(program)
-            all += services
-            let failed = failures.map {
-                Machine.Entry.failure(UnreadableServer(ServerName(program: program), .checkFailed, $0))
-            }
-            return services.isEmpty ? failed : [.success(ProgramServer(program, services, among: self))] + failed
+        do {
+            let state = try ProgramState.load(program, beside: root)
+            let (services, lost) = try Self.read(program, below: root, expecting: state.sites)
+            let own = services.filter { $0.nginxConfiguration == instance }
+            all += own
+            let server: [Machine.Entry] = own.isEmpty ? [] : [.success(ProgramServer(program, own, state, among: self))]
+            return server + lost.map { failed($0.cause) }
+        } catch {
+            return [failed(error)]
         }
     }
 
-    package func read(_ program: String) -> (services: [Service], failures: [CommandFailure]) {
+    /// A program's services, and the files of those whose record is missing or damaged.
+    ///
+    /// - Parameter sites: those that it has had. Like any certificate without its record, they must not be forgotten.
+    static func read(_ program: String, below root: String, expecting sites: Set<String>) throws -> (
+        services: [Service], lost: [(file: String, cause: CommandFailure)]
+    ) {
         let folder = "\(root)/\(program)"
-        guard let files = Self.recordFiles(in: folder, synced: synced) else {
-            return (
-                [],
-                [CommandFailure(.input, "cannot read the folder \(folder)", remedy: "Move other files out of \(root).")]
-            )
+        guard let names = names(in: folder) else {
+            throw CommandFailure(.input, "cannot read the folder \(folder)", remedy: "Move other files out of \(root).")
         }
-
-        var result: (services: [Service], failures: [CommandFailure]) = ([], [])
-        for file in files {
-            switch Service.read(file, below: root) {
-            case .success(let service): if service.nginxConfiguration == instance { result.services.append(service) }
-            case .failure(let failure): result.failures.append(failure)
+        let present = names.filter { $0.hasSuffix(".pem") || $0.hasSuffix(".json") }.map(\.withoutExtension)
+        var result: (services: [Service], lost: [(file: String, cause: CommandFailure)]) = ([], [])
+        for stem in sites.union(present).sorted() {
+            switch Service.read("\(folder)/\(stem).json", below: root) {
+            case .success(let service): result.services.append(service)
+            case .failure(let cause): result.lost.append(("\(folder)/\(stem).pem", cause))
             }
         }
         return result
-    }
-
-    /// The records that a program's folder should have; nil if it cannot be read.
-    ///
-    /// - Parameter synced: the last sync's files. Like any certificate without its record, these must not be forgotten.
-    static func recordFiles(in folder: String, synced: [String]) -> [String]? {
-        guard let names = names(in: folder) else { return nil }
-        let files = names.map { "\(folder)/\($0)" } + synced.filter { Path.parent(of: $0) == folder }
-        return files.filter { $0.hasSuffix(".pem") || $0.hasSuffix(".json") }.map { $0.replacingSuffix(with: "json") }
-            .unique.sorted()
     }
 
     private static func names(in folder: String) -> [String]? {
@@ -106,6 +113,5 @@ package final class Programs {
 }
 
 extension String {
-    /// The same path with another file extension.
-    func replacingSuffix(with suffix: String) -> String { self[..<(lastIndex(of: ".") ?? endIndex)] + "." + suffix }
+    var withoutExtension: String { String(self[..<(lastIndex(of: ".") ?? endIndex)]) }
 }

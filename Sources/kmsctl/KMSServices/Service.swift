@@ -22,19 +22,23 @@ package struct Service: Codable {
     package var nginxConfiguration: String?
     /// Who loads the key.
     package let user: String
-    package let probe: TLSProbe
-    /// Each address and name at which it has been seen to serve the site; nil until sync has looked for them.
-    var listeners: [TLSProbe]?
+    package internal(set) var probe: TLSProbe
+    /// Each address and name at which it has been seen to serve the site. See `listeners`.
+    var watched: [ServiceListener]?
+    /// The addresses at which a search has looked for the site, and the fingerprint of the certificate at that time.
+    var searched: [String]?
+    var searchedCertificate: String?
+    /// The addresses that the operator has excepted, because the program only forwards them.
+    var excepted: [String]?
     package let reloadCommand: String
     package let unit: String?
     /// Further paths of its file, which the operator has chosen.
     var certificateLink: String?
     var keyLink: String?
 
-    /// True until the program has been seen to serve its file.
+    /// True until the KMS has been seen to sign at each listener.
     package internal(set) var isPending: Bool = true
-    /// The fingerprint of the certificate that it served before.
-    var formerCertificate: String?
+    
     /// Whether a file under /etc named its files when it moved.
     var wasNamed: Bool?
     /// The run that lacks the current variables or settings.
@@ -45,7 +49,8 @@ package struct Service: Codable {
 
     private enum CodingKeys: String, CodingKey {
         case format, program, stem, key, slot, host, chainFile, nginxConfiguration, user, probe, reloadCommand, unit
-        case listeners, certificateLink, keyLink, isPending, formerCertificate, wasNamed, outdatedRun
+        case watched, searched, searchedCertificate, excepted
+        case certificateLink, keyLink, isPending, wasNamed, outdatedRun
     }
 
     package var name: String { "\(program)@\(stem)" }
@@ -59,11 +64,15 @@ package struct Service: Codable {
     package var keyPath: String { keyLink ?? "\(folder)/\(stem).key" }
     package var links: [String] { [certificatePath, keyPath].filter { $0 != file }.unique }
 
+    /// The first is `probe`. Release 0.6.0 has recorded only that, and no proof.
+    package var listeners: [ServiceListener] { watched ?? [ServiceListener(probe)] }
+    package var addresses: [String] { listeners.map(\.probe.address.text).unique }
+    var known: ServiceProgram? { ServiceProgram.named(program) }
+    var option: String { nginxConfiguration.map { " --nginx-conf " + $0.shellWord } ?? "" }
+    var linesRemedy: String { "Set the lines that `\(command)` prints, and restart \(program)." }
+
     /// The command that prints the lines for the program's configuration again.
-    package var command: String {
-        "kmsctl service add \(program) --site \(host.shellWord)"
-            + (nginxConfiguration.map { " --nginx-conf " + $0.shellWord } ?? "")
-    }
+    package var command: String { "kmsctl service add \(program) --site \(host.shellWord)\(option)" }
 
     /// Identifies the present run of its unit, and of that unit's instances. Nil if that is unknown.
     var currentRun: String? {
@@ -95,6 +104,15 @@ package struct Service: Codable {
         for path in [Path.parent(of: root), root, folder] { try transaction.makeDirectory(path) }
         try transaction.write(Array(encoder.encode(self)), to: recordFile, mode: 0o600)
     }
+}
+
+/// One address and name at which a program serves a site.
+package struct ServiceListener: Codable, Equatable {
+    package let probe: TLSProbe
+    /// Whether the KMS has been seen to sign a handshake there.
+    package var hasMoved: Bool = false
+
+    init(_ probe: TLSProbe) { self.probe = probe }
 }
 
 extension InstalledSite {

@@ -10,7 +10,7 @@ import KMSServing
 import KMSSupport
 import OpenSSLCrypto
 
-/// `kmsctl service add` and `remove`. The caller holds sync's lock.
+/// `kmsctl service add`, `remove`, `pause` and `resume`. The caller holds sync's lock.
 package struct ServiceChange {
     /// The certificate that a service follows.
     private struct Followed {
@@ -27,9 +27,10 @@ package struct ServiceChange {
         package let note: String?
     }
 
-    private let machine: Machine
-    private let options: ConnectionOptions
-    private var services: [Service] { machine.installations.compactMap(\.service) }
+    let machine: Machine
+    let options: ConnectionOptions
+    var root: String { ModuleSettings.serviceFolder(below: machine.searchRoot) }
+    var services: [Service] { machine.installations.compactMap(\.service) }
     /// The sites of the servers that programs follow.
     private var leaders: [InstalledSite] { machine.servers.filter { !$0.followsOthers }.flatMap(\.installations) }
     /// Whether the machine belongs to its group even without a service.
@@ -58,65 +59,97 @@ package struct ServiceChange {
         let site = try site(named: name, chainFile: request.chainFile, for: request.program, access)
         let siblings = services.filter { $0.program == request.program }
         let old = siblings.first { $0.stem == site.stem }
-        var service = try kept(old, for: request) ?? plan(request, name: name, site, old: old)
-        if let other = siblings.first(where: {
-            $0.stem != site.stem && ($0.user, $0.unit) != (service.user, service.unit)
-        }) {
-            throw CommandFailure(
-                .input, "\(other.program) serves \(other.host) with another user or unit",
-                remedy: "Use the same options, or another name for a second instance.")
-        }
-        let address = service.probe.address
-        if let owner = services.first(where: {
-            $0.program != service.program && $0.probe.address == address
-        }) {
-            throw CommandFailure(
-                .input, "\(address.text) is the address of the service \(owner.program)",
-                remedy: "Specify the program's own --address.")
-        }
+        var service = try kept(old, for: request, site) ?? plan(request, name: name, site, old: old)
+        try check(service, against: siblings)
         if old == nil, siblings.contains(where: { !$0.isPending }) { service.outdatedRun = nil }
         if usesTimer { try SyncTimer.checkAvailable(with: machine.option) }
         let transaction = FileTransaction()
         do {
             try access.settings?.install(in: transaction)
+            try installCredentials(request, of: service, isNew: old == nil, in: transaction)
             try service.save(in: transaction)
-            if old == nil { transaction.onFailure { [service] in try delete([service]) } }
+            if old == nil { transaction.onFailure { [service] in _ = try delete([service], of: service.program, isForced: true) } }
             if usesTimer { try SyncTimer.enable() }
-            service = try deploy(service)
+            service = try deploy(service, isNew: old == nil)
         } catch {
             try transaction.revert()
             throw error
         }
-        for link in old?.links ?? [] where !service.links.contains(link) { unlink(link) }
+        for link in old?.links ?? [] where !service.links.contains(link) && Path.link(at: link) == service.file {
+            unlink(link)
+        }
         return Addition(
             steps: ServiceSteps(service, chain: site.chain), isNew: old == nil,
             note: try access.retireFile())
     }
 
-    /// A repeat without options keeps those of the first time. With only its address, it also forgets the other listeners.
-    private func kept(_ old: Service?, for request: ServiceRequest) -> Service? {
-        var bare = ServiceRequest(program: request.program)
-        guard request != bare else { return old }
-        bare.address = old?.probe.address.text
-        var service = request == bare ? old : nil
-        service?.listeners = nil
+    private func check(_ service: Service, against siblings: [Service]) throws {
+        let address = service.probe.address
+        for other in siblings where other.stem != service.stem {
+            guard (other.user, other.unit) == (service.user, service.unit) else {
+                throw CommandFailure(
+                    .input, "\(other.program) serves \(other.host) with another user or unit",
+                    remedy: "Use the same options, or another name for a second instance.")
+            }
+            // A site with an RSA and an EC certificate has two services.
+            guard service.known?.selectsByName == false, other.host != service.host, other.addresses.contains(address.text)
+            else { continue }
+            throw CommandFailure(
+                .refused, "\(other.program) serves \(other.host) at \(address.text), and can have only one site there",
+                remedy: "Use one certificate with all names, or specify another --address.")
+        }
+        guard let owner = services.first(where: { $0.program != service.program && $0.probe.address == address }) else { return }
+        throw CommandFailure(
+            .input, "\(address.text) is the address of the service \(owner.program)",
+            remedy: "Specify the program's own --address.")
+    }
+
+    /// Unless it names the program anew, a repeat keeps the earlier options.
+    ///
+    /// With an address that is watched already, it forgets the listeners that have gone. With another, it adds that.
+    private func kept(_ old: Service?, for request: ServiceRequest, _ site: Followed) throws -> Service? {
+        var rest = request
+        (rest.address, rest.startTLS, rest.exceptedAddresses, rest.credentialFiles) = (nil, nil, [], [])
+        guard var service = old, rest == ServiceRequest(program: request.program) else { return nil }
+        let excepted = try request.exceptedAddresses.map { try ServicePlanner.localAddress($0).text }
+        guard !excepted.contains(service.probe.address.text) else {
+            throw CommandFailure(
+                .input, "\(service.probe.address.text) is the service's own address", remedy: "Specify another --address first.")
+        }
+        service.excepted = ((service.excepted ?? []) + excepted).unique
+        service.searched = nil
+        var listeners = service.listeners.filter { !excepted.contains($0.probe.address.text) }
+        if request.address != nil || request.startTLS != nil {
+            let probe = try planner.probe(of: request, for: service, chain: site.chain)
+            let isWatched = service.addresses.contains(probe.address.text)
+            let first = listeners.first { $0.probe == probe } ?? ServiceListener(probe)
+            listeners = [first] + listeners.filter { $0.probe != probe && !isWatched }
+            service.probe = probe
+            service.excepted?.removeAll { $0 == probe.address.text }
+        }
+        service.watched = listeners
         return service
     }
+
+    private var planner: ServicePlanner { ServicePlanner(instance: machine.instance, searchRoot: machine.searchRoot) }
 
     private func plan(_ request: ServiceRequest, name: String, _ site: Followed, old: Service?) throws -> Service {
         let isCovered = [AlternativeName(text: name)].notCovered(by: site.chain.names).isEmpty
         let host = isCovered ? name : site.chain.siteNames.first ?? name
-        var service = try ServicePlanner(instance: machine.instance, searchRoot: machine.searchRoot).plan(
-            request, host: host, chain: site.chain)
+        var service = try planner.plan(request, host: host, chain: site.chain)
         (service.stem, service.key, service.slot) = (site.stem, site.key, site.slot)
-        if let old { (service.isPending, service.outdatedRun) = (old.isPending, old.outdatedRun) }
+        guard let old else { return service }
+        (service.isPending, service.outdatedRun, service.wasNamed) = (old.isPending, old.outdatedRun, old.wasNamed)
+        service.watched = service.listeners.map { new in old.listeners.first { $0.probe == new.probe } ?? new }
         return service
     }
 
     private func site(named name: String, chainFile: String?, for program: String, _ access: ServerAccess) throws
         -> Followed
     {
-        let local = ((try? leaders.certificates(named: name)) ?? []).filter(\.isManaged)
+        // A wildcard certificate has the names of a program's virtual hosts too.
+        let wildcard = name.firstIndex(of: ".").map { "*" + name[$0...] } ?? name
+        let local = ((try? leaders.certificates(named: name)) ?? (try? leaders.certificates(named: wildcard)) ?? []).filter(\.isManaged)
         var found = try local.map { site in
             Followed(
                 stem: site.isAdopted ? String(site.keyFile.fileName.dropLast(".pem".count)) : site.name,
@@ -125,10 +158,14 @@ package struct ServiceChange {
         }
         if found.isEmpty {
             let kms = try access.signing.get()
-            let stored =
-                chainFile == nil && kms.storesChains
-                ? try GroupContents(kms).sites(named: name).map { ($0.key, $0.chain) }
-                : [(name, try ChainStore(file: chainFile).current(name, kms))]
+            var stored: [(String, CertificateChain)] = []
+            if chainFile == nil, kms.storesChains {
+                let contents = try GroupContents(kms)
+                let exact = contents.sites(named: name)
+                stored = (exact.isEmpty ? contents.sites(named: wildcard) : exact).map { ($0.key, $0.chain) }
+            } else {
+                stored = [(name, try ChainStore(file: chainFile).current(name, kms))]
+            }
             found = stored.map { key, chain in
                 let stem = String(key.map { $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "_") ? $0 : "-" })
                 return Followed(stem: stem, key: key, slot: access.slot.label, chain: chain)
@@ -153,66 +190,18 @@ package struct ServiceChange {
     }
 
     /// Returns the service as the sync has left it.
-    private func deploy(_ service: Service) throws -> Service {
+    private func deploy(_ service: Service, isNew: Bool) throws -> Service {
         machine.settings = try MachineSettings(options)
         machine.reread()
-        let outcome = try SiteSync(machine, options: .deployment).run(
-            machine.installations.filter { $0.name == service.name }
-        ).first
-        if let failure = outcome?.failure, outcome?.status.observation.installed == nil || !service.isPending {
-            throw failure
+        let sync = SiteSync(machine, options: .deployment)
+        let outcome = try sync.run(machine.installations.filter { $0.name == service.name }).first
+        // A repeat must print the lines, also for a listener that fails.
+        if let failure = outcome?.failure {
+            guard outcome?.status.observation.installed != nil, !(isNew && sync.failure != nil) else { throw failure }
+            if !service.isPending { Output.note("warning: " + failure.sentence) }
         }
         return outcome?.site.service ?? service
     }
 
-    // MARK: Removing
-
-    /// - Parameter name: nil for all of the program's sites.
-    package func remove(program given: String, site name: String?, isForced: Bool) throws -> [String] {
-        let program = ServiceRequest(program: given).program
-        let own = machine.installations.filter { $0.server.label == program }
-        let lost = name == nil && ServiceProgram.isValid(name: program) ? lostFiles(of: program) : []
-        let chosen = try own.named(name.map { [$0] } ?? [], what: "site of \(program)")
-        guard !chosen.isEmpty || !lost.isEmpty else {
-            throw machine.unreadable.first { $0.name.label == program }?.cause
-                ?? CommandFailure(.notFound, "there is no service \"\(given)\"", remedy: "See `kmsctl service list`.")
-        }
-        let services = chosen.compactMap(\.service)
-        let paths = lost.flatMap { [$0, $0.replacingSuffix(with: "key")] } + services.map(\.file)
-        let search = Programs.users(of: services, and: paths, below: machine.searchRoot, instance: machine.instance)
-        let users = paths.flatMap(search.users).unique
-        guard users.isEmpty || isForced else {
-            throw CommandFailure(
-                .refused, "\(FileUsers.clause(users)) the service's files; nothing was changed",
-                remedy:
-                    "Give \(program) another key and certificate, and restart it. If it does not use them, add --force."
-            )
-        }
-        let titles = Set(chosen.map(\.title))
-        machine.withdraw { $0.service == program && (name == nil || titles.contains($0.name)) }
-        machine.state.forget(files: lost)
-        try delete(services, lost: lost)
-        if !machine.isInGroup {
-            if machine.isDefault, SyncTimer.isEnabled() { try SyncTimer.disable() }
-            Output.note("this machine no longer reports. As the administrator, run `kmsctl server remove` for it")
-        }
-        return services.map(\.host) + lost.map { String($0.fileName.dropLast(".pem".count)) }
-    }
-
-    /// The certificate files of the program's services whose records are missing or damaged.
-    private func lostFiles(of program: String) -> [String] {
-        let root = ModuleSettings.serviceFolder(below: machine.searchRoot)
-        return Programs.recordFiles(in: "\(root)/\(program)", synced: machine.state.files)?
-            .filter { (try? Service.read($0, below: root).get()) == nil }.map { $0.replacingSuffix(with: "pem") } ?? []
-    }
-
-    /// The state goes first, because it would take a missing record for a loss.
-    private func delete(_ services: [Service], lost: [String] = []) throws {
-        machine.state.forget(files: services.map(\.file))
-        try machine.state.save()
-        try ServiceFiles.deleteRemains(of: lost)
-        for service in services { try ServiceFiles(service: service).delete() }
-        machine.reread()
-        try machine.forgetSites(besides: machine.isInGroup ? machine.installations.filter(\.usesKMS) : [])
-    }
+    
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import FortanixAPI
 import Glibc
 import KMSAdmin
 import KMSChains
@@ -19,8 +20,11 @@ package struct ServiceRequest: Equatable {
     package var certificateFile: String?
     package var keyFile: String?
     package var chainFile: String?
-    /// Whether the program cannot serve TLS at the address before it has the files.
+    /// Whether the program cannot serve the site at the address before it has the files.
     package var isNewListener: Bool = false
+    package var exceptedAddresses: [String] = []
+    /// Each is FILE or SLOT=FILE.
+    package var credentialFiles: [String] = []
 
     package init(program: String) { self.program = ServiceProgram.named(program)?.name ?? program }
 }
@@ -42,7 +46,7 @@ package final class ServicePlanner {
     package func plan(_ request: ServiceRequest, host: String, chain: CertificateChain) throws -> Service {
         let name = request.program
         let known = ServiceProgram.named(name)
-        guard ServiceProgram.isValid(name: name), name != "nginx" else {
+        guard ServiceScope.isValid(service: name), name != "nginx" else {
             throw CommandFailure(
                 .input, "\"\(name)\" cannot be a service's name",
                 remedy: "Use lowercase letters, digits and hyphens. For NGINX, run `kmsctl nginx adopt`.")
@@ -63,7 +67,8 @@ package final class ServicePlanner {
         }
         let (probe, served) = try probe(of: request, known, host: host, chain: chain)
         try checkListener(at: probe, of: request, known, user: account)
-        try checkSlots(user: account)
+        if name == "postfix", searchRoot.isEmpty { try Postfix.check(chain, host: host) }
+        if let served, known?.selectsByName == false { try checkReplacement(of: served, by: chain, at: probe, name) }
         var service = Service(
             program: name, host: host, user: user, probe: probe,
             reloadCommand: request.reloadCommand ?? "systemctl try-reload-or-restart \((unit ?? name).shellWord)",
@@ -73,14 +78,16 @@ package final class ServicePlanner {
         service.chainFile = request.chainFile.map { ChainDownloads.isURL($0) ? $0 : Target.absolute($0) }
         service.certificateLink = try request.certificateFile.map { try checkedLink($0, of: service) }
         service.keyLink = try request.keyFile.map { try checkedLink($0, of: service) }
-        service.formerCertificate = served?.fingerprint
+        service.excepted = try request.exceptedAddresses.map { try Self.localAddress($0).text }
         service.outdatedRun = service.currentRun
-        if case let files = ServiceFiles(service: service), files.hasForeignDropIn {
+        if service.hasForeignDropIn {
             throw CommandFailure(
-                .input, "kmsctl did not write \(files.dropIn ?? "")", remedy: "Delete it. kmsctl sets those variables.")
+                .input, "kmsctl did not write \(service.dropIn ?? "")", remedy: "Delete it. kmsctl sets those variables.")
         }
         if let command = request.reloadCommand { try check(reload: command, runs: !request.isNewListener) }
-        return service
+        guard served != nil else { return service }
+        let keys = [served?.publicKeyInfo].compactMap(\.self)
+        return ListenerSearch(handshake).completing(service, for: chain, keys: keys, among: listeners, again: true)
     }
 
     private func unit(of request: ServiceRequest, _ known: ServiceProgram?) throws -> String? {
@@ -96,6 +103,22 @@ package final class ServicePlanner {
     }
 
     // MARK: The address
+
+    /// The handshake at a further address of a service.
+    func probe(of request: ServiceRequest, for service: Service, chain: CertificateChain) throws -> TLSProbe {
+        var request = request
+        request.address = request.address ?? service.probe.address.text
+        let address = try request.address.map(Self.localAddress)
+        if request.startTLS == nil, let known = service.listeners.first(where: { $0.probe.address == address }) {
+            return known.probe
+        }
+        let (probe, served) = try probe(of: request, service.known, host: service.host, chain: chain)
+        try checkListener(at: probe, of: request, service.known, user: service.account.user)
+        if let served, service.known?.selectsByName == false {
+            try checkReplacement(of: served, by: chain, at: probe, service.program)
+        }
+        return probe
+    }
 
     /// The handshake that reaches the site, and what it shows now.
     private func probe(of request: ServiceRequest, _ known: ServiceProgram?, host: String, chain: CertificateChain)
@@ -127,35 +150,41 @@ package final class ServicePlanner {
     {
         var addresses = known.map { ["127.0.0.1:\($0.port)"] } ?? []
         if let given = request.address {
-            addresses = [UInt16(given) == nil ? given : "127.0.0.1:" + given]
+            addresses = [given]
         } else if let known, !request.isNewListener {
             let own = listeners.filter { $0.processes.contains { known.aliases.contains($0.name) } }
-            addresses =
-                (own.filter { $0.port == known.port } + own).flatMap { listener in
-                    // A socket for all IPv6 addresses usually takes IPv4 too, which no setting turns off.
-                    (listener.host == "[::1]" ? ["127.0.0.1", "[::1]"] : [listener.host]).map {
-                        "\($0):\(listener.port)"
-                    }
-                }.unique
+            addresses = (own.filter { $0.port == known.port } + own).flatMap(listeners.addresses).unique
         }
         return try addresses.flatMap { text in
-            guard let address = SocketAddress(text), address.isLocal else {
-                throw CommandFailure(
-                    .input, "\(text) is no address of this machine", remedy: "Specify --address as PORT or HOST:PORT.")
-            }
-            var probe = TLSProbe(address, serverName: serverName)
+            var probe = TLSProbe(try Self.localAddress(text), serverName: serverName)
             probe.startTLS = request.startTLS
-            return request.startTLS == nil ? probe.variants(with: known?.startTLS) : [probe]
+            return request.startTLS == nil ? probe.variants(with: known?.startTLS ?? []) : [probe]
         }
+    }
+
+    static func localAddress(_ text: String) throws -> SocketAddress {
+        guard let address = SocketAddress(UInt16(text) == nil ? text : "127.0.0.1:" + text), address.isLocal else {
+            throw CommandFailure(.input, "\(text) is no address of this machine", remedy: "Specify it as PORT or HOST:PORT.")
+        }
+        return address
+    }
+
+    /// The clients of another site would get this one's certificate.
+    private func checkReplacement(of served: CertificateChain, by chain: CertificateChain, at probe: TLSProbe, _ name: String) throws {
+        let lost = served.names.notCovered(by: chain.names)
+        guard !served.isSelfSigned, !served.names.overlap(chain.names), !lost.isEmpty else { return }
+        throw CommandFailure(
+            .refused, "\(name) serves \(lost.text) at \(probe.address.text), and can have only one site there",
+            remedy:
+                "Use one certificate with all names, or specify another --address. If no client needs the present certificate, add --new-listener."
+        )
     }
 
     private func checkListener(at probe: TLSProbe, of request: ServiceRequest, _ known: ServiceProgram?, user: uid_t)
         throws
     {
-        let port = probe.address.port
-        let onPort = listeners.filter { $0.port == port }
-        let exact = onPort.filter { "\($0.host):\($0.port)" == probe.address.text }
-        let processes = (exact.isEmpty ? onPort : exact).flatMap(\.processes).filter { $0.name != "systemd" }
+        let sockets = listeners.at(probe.address)
+        let processes = sockets.flatMap(\.processes).filter { $0.name != "systemd" }
         let owners = Set(processes.map { ServiceProgram.named($0.name)?.name ?? $0.name })
         let isForeign = known == nil ? owners.contains("nginx") : !owners.isEmpty && !owners.contains(request.program)
         guard !isForeign else {
@@ -163,6 +192,9 @@ package final class ServicePlanner {
                 .input,
                 "\(Output.firstFew(owners.sorted())) listens on \(probe.address.text), and not \(request.program)",
                 remedy: "Specify the program's own --address.")
+        }
+        if known?.listensWithTLS != false, let pid = sockets.flatMap(\.processIDs).min() {
+            try TLSLibrary(ofProcess: pid).check(request)
         }
         // A program that starts as root can load its key as any user.
         guard let actual = processes.first?.user, !processes.contains(where: { [0, user].contains($0.user) }) else {
@@ -176,16 +208,7 @@ package final class ServicePlanner {
 
     // MARK: Files and commands
 
-    /// The program gets a copy of the module's settings.
-    private func checkSlots(user: uid_t) throws {
-        guard user != 0, searchRoot.isEmpty, let slots = try? ModuleSettings.load().slots,
-            slots.count(where: { slot in !slots.contains { $0.fallback == slot.label } }) > 1
-        else { return }
-        throw CommandFailure(
-            .refused,
-            "\(ModuleSettings.path) has several slots, and the program's user would get all their credentials",
-            remedy: "Run the program on a machine with one slot, or end TLS in NGINX or HAProxy.")
-    }
+    
 
     private func checkedLink(_ given: String, of service: Service) throws -> String {
         let path = Target.absolute(given)
@@ -215,15 +238,4 @@ package final class ServicePlanner {
     }
 }
 
-extension TLSProbe {
-    /// The ways in which a port can begin its handshake, the likeliest first.
-    func variants(with startTLS: StartTLS?) -> [TLSProbe] {
-        var upgraded = self
-        upgraded.startTLS = startTLS
-        var proxied = self
-        proxied.usesProxyProtocol = true
-        // A port that begins with TLS would never send a greeting.
-        let beginsInPlain = [25, 143, 587, 5_432].contains(address.port)
-        return (beginsInPlain ? [upgraded, self] : [self, upgraded, proxied]).unique
-    }
-}
+

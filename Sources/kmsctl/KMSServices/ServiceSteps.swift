@@ -10,48 +10,91 @@ package struct ServiceSteps: Encodable {
     package let program: String
     package let site: String
     package let address: String
+    let addresses: [String]
     let certificate_file: String
     let key_file: String
     package let variables: [String]
-    package let configuration: [ServiceProgram.Lines]
+    /// How to make the credential that the program needs.
+    let credential: [String]
+    package private(set) var configuration: [ConfigurationEdit] = []
+    private(set) var warnings: [String] = []
     package let commands: [String]
     package let pending: Bool
 
-    package init(_ service: Service, chain: CertificateChain) {
-        let files = ServiceFiles(service: service)
+    /// - Parameter files: the program's main configuration files, if they are not the usual ones.
+    package init(_ service: Service, chain: CertificateChain, files: [String]? = nil) {
+        let state = (try? ProgramState.load(service.program, beside: service.root)) ?? ProgramState()
         program = service.program
         site = service.host
         pending = service.isPending
         address = service.probe.address.text
+        addresses = service.addresses
         certificate_file = service.certificatePath
         key_file = service.keyPath
-        variables = files.variables
-        let kind = try? PublicKey(subjectPublicKeyInfo: chain.publicKeyInfo, in: ToolContext.get()).kind()
-        let hasRSAKey = if case .rsa? = kind { true } else { false }
-        let known = ServiceProgram.named(program)
-        var lines =
-            known?.lines(
-                .init(certificate: certificate_file, key: key_file, variables: variables, hasRSAKey: hasRSAKey))
-            ?? [
-                .init(file: "its configuration, as the certificate", lines: [certificate_file]),
-                .init(file: "its configuration, as the key", lines: [key_file]),
-            ] + (hasRSAKey ? [.init(file: "its list of ciphers, at the end", lines: [":!kRSA"])] : [])
-        if files.dropIn == nil, known?.keepsVariables != false {
-            lines.append(.init(file: "its environment", lines: variables))
+        variables = service.variables
+        credential = Self.credentialAdvice(for: service, state)
+        commands = [service.unit.map { "systemctl restart \($0.shellWord)" }, "kmsctl nginx sync" + service.option]
+            .compactMap(\.self)
+        // With these lines, a program without a credential would not start.
+        guard !state.lacksCredential else { return }
+        let plan = EditPlan(
+            service, chain, ProgramConfiguration(roots: files ?? Self.configurationFiles(of: service)), hasOtherSites: !state.sites.isSubset(of: [service.stem]),
+            acceptsRSAKeyExchange: chain.isRSA && service.listeners.contains { Self.acceptsRSAKeyExchange(at: $0.probe) })
+        configuration = service.known?.edits(plan) ?? plan.unknownProgram
+        if service.dropIn == nil, service.known?.keepsVariables != false {
+            configuration.append(ConfigurationEdit(.add, "its environment", variables))
         }
-        configuration = lines
-        let restart = service.unit.map { "systemctl restart \($0.shellWord)" }
-        let option = service.nginxConfiguration.map { " --nginx-conf " + $0.shellWord } ?? ""
-        commands = [restart, "kmsctl nginx sync" + option].compactMap(\.self)
+        warnings = (plan.certificates.map(\.path) + plan.folderEntries).map { $0 + ".ocsp" }.filter(PrivateFile.exists).unique.map {
+            "Warning: \(program) then staples \($0) no more, because that response is for one certificate."
+        }
+    }
+
+    private static func credentialAdvice(for service: Service, _ state: ProgramState) -> [String] {
+        let services = (try? Programs.read(service.program, below: service.root, expecting: []).services) ?? []
+        return ((try? SharedSettings.load())?.slots ?? []).flatMap { slot -> [String] in
+            switch state.credentials[slot.fileName]?.source {
+            case .lacking(let further)?, .shared(let further)?:
+                further.isEmpty ? [] : slot.advice(for: service, keys: services.map(\.key).unique, besides: further)
+            default: []
+            }
+        }
+    }
+
+    /// The files of the program at the service's own address come first.
+    private static func configurationFiles(of service: Service) -> [String] {
+        guard let known = service.known else { return [] }
+        let all = Listener.all()
+        let running = (all.at(service.probe.address) + service.sockets(among: all)).flatMap {
+            ProgramConfiguration.files(of: $0.processIDs)
+        }
+        return service.unit == nil && !running.isEmpty ? running : running + known.files.flatMap(Path.matching)
+    }
+
+    /// It is assumed unless the listener refuses.
+    private static func acceptsRSAKeyExchange(at listener: TLSProbe) -> Bool {
+        var probe = listener
+        probe.isLimitedToTLS12 = true
+        probe.ciphers = "kRSA"
+        do {
+            _ = try probe.certificates(like: nil)
+            return true
+        } catch {
+            return !error.lacksVersion && !error.reason.contains("handshake failure")
+        }
     }
 
     package var lines: [String] {
-        let edits = configuration.flatMap { ["  In \($0.file):"] + $0.lines.map { "    " + $0 } }
-        guard pending else {
-            return ["\(program) serves \(site) with the key in the KMS. It needs these lines."] + edits
+        let advice = credential.map { $0.hasPrefix("`") ? "    " + $0.dropFirst().dropLast() : "  " + $0 }
+        guard !configuration.isEmpty else { return ["\(program) cannot move to the KMS for \(site) yet."] + advice }
+        // Appended lines go together.
+        let edits = configuration.enumerated().flatMap { index, edit in
+            let previous = index > 0 ? configuration[index - 1] : nil
+            return edit.text.dropFirst(edit.action == .append && previous?.action == .append && previous?.file == edit.file ? 1 : 0)
         }
+        let watched = "  kmsctl watches \(addresses.joined(separator: ", "))."
+        guard pending else { return ["\(program) follows \(site). It needs these lines."] + edits + [watched] + advice }
         let then = commands.count == 1 ? "  Then restart \(program), and run:" : "  Then run:"
-        return ["To move \(program) to the KMS for \(site), set these lines in place of the old ones."] + edits + [then]
-            + commands.map { "    " + $0 }
+        return ["To move \(program) to the KMS for \(site), make these changes. The numbers are those of the present lines."]
+            + edits + warnings.map { "  " + $0 } + [then] + commands.map { "    " + $0 } + [watched] + advice
     }
 }

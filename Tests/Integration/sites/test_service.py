@@ -1,61 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
 """HAProxy as a service beside an adopted NGINX. delivery/packages/test_services.py has the other programs."""
 
+import getpass
 import json
 import re
 import shutil
-import signal
 import threading
 import tomllib
 from pathlib import Path
 
 import pytest
 from cryptography.hazmat.primitives.serialization import Encoding, load_pem_private_key
+from haproxy_service import HAProxy, kmsctl, state
 
 from certificates import HOST
 from processes import Service, clean_environment, free_port, is_listening, output_of, run, wait_until
 from tls_material import make_key, written
-
-CONFIGURATION = """global
-    ssl-mode-async
-defaults
-    mode http
-    timeout client 30s
-frontend www
-    bind 127.0.0.1:{port} ssl crt {file}{more}
-    http-request return status 204
-"""
-
-
-class HAProxy:
-    def __init__(self, web):
-        self.web, self.port, self.pid = web, free_port(), web.folder / "haproxy.pid"
-        self.configuration, self.process = web.folder / "haproxy.cfg", None
-
-    def start(self, file, variables=(), more=""):
-        """`more` continues the bind line."""
-        self.configuration.write_text(CONFIGURATION.format(port=self.port, file=file, more=more))
-        environment = self.web.env | dict(variable.split("=", 1) for variable in variables)
-        command = ["haproxy", "-W", "-db", "-p", self.pid, "-f", self.configuration]
-        self.process = Service(command, environment, self.web.folder / "haproxy.log")
-        self.process.start()
-        wait_until(lambda: is_listening(self.port), "HAProxy's start")
-
-    def stop(self):
-        if self.process:
-            self.process.stop(signal.SIGTERM)
-        self.process = None
-
-
-def kmsctl(web, *arguments, code: int = 0) -> str:
-    result = run(web.binaries.kmsctl, *arguments, "--nginx-conf", web.nginx.configuration, env=web.env, check=False)
-    assert result.returncode == code, output_of(result)
-    return result.stdout.decode() if "--json" in arguments else output_of(result)
-
-
-def state(web, code: int = 0) -> str:
-    (row,) = json.loads(kmsctl(web, "service", "list", "--json", code=code))
-    return row["state"]
 
 
 def import_certificate(web, key):
@@ -114,10 +74,29 @@ def test_a_service_follows_its_site(web, request):
     assert "haproxy accepts no connection" in output_of(web.kms.run_kmsctl("status", check=False))
     assert "haproxy follows" in web.adopt("--undo", code=1)
     kmsctl(web, "service", "remove", "haproxy")
-    assert not (web.settings.parent / "services").exists() and web("sync") == ""
+    assert not list(web.settings.parent.glob("service*")) and web("sync") == ""
 
 
 SECOND_NAME = "shop.example.com"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("backend", ["fortanix"], indirect=True)
+def test_a_program_without_openssl_is_refused(web, request):
+    key_file, certificate = web.pair(HOST)
+    web.add_site(HOST, (key_file, certificate))
+    web.start()
+    web.adopt(web.enroll())
+    port = free_port()
+    command = ["gnutls-serv", f"--port={port}", f"--x509keyfile={key_file}", f"--x509certfile={certificate}"]
+    server = Service(command, web.env, web.folder / "gnutls.log")
+    server.start()
+    request.addfinalizer(server.stop)
+    wait_until(lambda: is_listening(port), "the server's start")
+    before = web.snapshot()
+    options = ("--no-timer", f"--address={port}", "--reload-command=true", f"--user={getpass.getuser()}")
+    assert "uses GnuTLS" in kmsctl(web, "service", "add", "mail", "--site", HOST, *options, code=1)
+    assert web.snapshot() == before
 
 
 @pytest.fixture

@@ -9,6 +9,7 @@
 #include <openssl/x509.h>
 
 #include "../errors.h"
+#include "receipt.h"
 
 struct hash {
     int nid;
@@ -192,6 +193,7 @@ int mechanism_sign(struct signing_request request, EVP_PKEY_CTX *settings, size_
         if (result.length == 0) result.code = CKR_BUFFER_TOO_SMALL;
     }
     if (result.code != CKR_OK) return signing_explain(&request, &result);
+    receipt_send(key->provider->receipts, request.signature, result.length);
     *length = result.length;
     return 1;
 }

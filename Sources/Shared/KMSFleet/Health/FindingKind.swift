@@ -21,7 +21,9 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     case nginxStopped = "nginx-stopped"
     case serviceStopped = "service-stopped"
     case servicePending = "service-pending"
+    case servicePaused = "service-paused"
     case reverted
+
     case fileMissing = "file-missing"
     case fileUnusable = "file-unusable"
     case keyMismatch = "key-mismatch"
@@ -113,6 +115,7 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     case appCanDelete = "app-can-delete"
     case keyExportable = "key-exportable"
     case keyOnDisk = "key-on-disk"
+    case credentialShared = "credential-shared"
 
     // A fleet's sites and machines, as their reports show them.
     case siteExpired = "site-expired"
@@ -131,7 +134,8 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     package var row: Row {
         switch self {
         case .ok, .keyFile, .dynamic: Row(.serving, .ok)
-        case .awaitingCertificate, .moduleMissing, .nginxAdvice, .otherAddress, .serverStale, .servicePending:
+        case .awaitingCertificate, .moduleMissing, .nginxAdvice, .otherAddress, .serverStale, .servicePending,
+            .servicePaused:
             Row(.serving, .warning)
         case .tokenFileUnreadable: Row(.serving, .failure)
         case .wrongName, .expired, .revoked, .invalid, .handshakeFails, .keyMissing, .keyDisabled, .nginxStopped,
@@ -168,7 +172,7 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
             Row(.backup, .warning)
         case .formerKey, .auditNotForwarded, .backupMissing, .backupFailed, .backupDamaged, .masterKeyOverdue:
             Row(.backup, .failure)
-        case .appCanDelete, .keyExportable, .keyOnDisk: Row(.access, .warning)
+        case .appCanDelete, .keyExportable, .keyOnDisk, .credentialShared: Row(.access, .warning)
         }
     }
 }

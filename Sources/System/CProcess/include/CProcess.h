@@ -10,3 +10,4 @@
 #include <spawn.h>
 int posix_spawn_file_actions_addchdir_np(posix_spawn_file_actions_t *actions, const char *path);
 int memfd_create(const char *name, unsigned int flags);
+void *memmem(const void *bytes, size_t count, const void *word, size_t length);

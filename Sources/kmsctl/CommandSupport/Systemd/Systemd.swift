@@ -12,18 +12,11 @@ package enum Systemd {
             separator: "\n")
         {
             guard let end = line.firstRange(of: " (ignore_errors=")?.lowerBound else { continue }
-            for case let file? in paths(matching: String(line[..<end])).map({ try? OptionsFile(path: $0) }) {
+            for case let file? in Path.matching(String(line[..<end])).map({ try? OptionsFile(path: $0) }) {
                 variables.merge(file.variables) { _, later in later }
             }
         }
         return try applyingRemovals(to: variables, ofService: service)
-    }
-
-    private static func paths(matching pattern: String) -> [String] {
-        var matches = glob_t()
-        defer { globfree(&matches) }
-        guard glob(pattern, 0, nil, &matches) == 0 else { return [] }
-        return (0..<Int(matches.gl_pathc)).compactMap { matches.gl_pathv[$0].map { String(cString: $0) } }
     }
 
     /// `UnsetEnvironment=` applies last. Each entry is a name, or an assignment that must match.
@@ -48,6 +41,13 @@ package enum Systemd {
             variables[String(name)] = String(entry.dropFirst(name.count + 1))
         }
         return variables
+    }
+
+    /// Whether the service and all its instances have stopped, and systemd will not start them.
+    package static func hasEnded(_ service: String) -> Bool {
+        let text = try? systemctl("show", "--property=Job,ActiveState", "--", service + ".service", service + "@*")
+        let ended: [Substring] = ["Job=", "ActiveState=inactive", "ActiveState=failed"]
+        return text?.split(separator: "\n").allSatisfy(ended.contains) == true
     }
 
     /// Whether the service, or one of its instances, waits for its start or has been started within the last minute.

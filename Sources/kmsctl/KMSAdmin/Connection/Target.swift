@@ -48,6 +48,14 @@ package struct Target {
         return target
     }
 
+    /// The same KMS with the settings and the credential of another program.
+    package func with(_ slot: Configuration.Slot) -> Target {
+        var target = self
+        target.slot = slot
+        target.credential = .app(slot.credential ?? Secret(""))
+        return target
+    }
+
     /// This target at only one of its slot's endpoints.
     package func at(_ node: String) -> Target {
         var target = self

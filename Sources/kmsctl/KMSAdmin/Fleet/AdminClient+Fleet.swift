@@ -8,23 +8,23 @@ extension AdminClient {
     package var siteKeyOperations: KeyOperations { [.sign, .verify, .appManageable] }
 
     package func send(_ report: ServerReport) throws {
-        _ = try ifReportsAreKept { try send(.put, ServerReport.path, body: report, doing: "sending the report") }
+        _ = try ifFleetIsKnown { try send(.put, ServerReport.path, body: report, doing: "sending the report") }
     }
 
     package func fleet(ofGroup id: String?) throws -> FleetTable? {
         let path = FleetTable.path + (id.map { "?group_id=" + Self.escaped($0) } ?? "")
-        return try ifReportsAreKept { try get(path, doing: "reading the servers' reports", as: FleetTable.self) }
+        return try ifFleetIsKnown { try get(path, doing: "reading the servers' reports", as: FleetTable.self) }
     }
 
     package func servings(ofKey name: String) throws -> [FleetTable.Serving]? {
         let path = FleetTable.servingsPath + "?key=" + Self.escaped(name)
-        return try ifReportsAreKept {
+        return try ifFleetIsKnown {
             try get(path, doing: "reading the servers' reports", as: [FleetTable.Serving].self)
         }
     }
 
     /// Returns nil for DSM, and for a kmsd that is too old.
-    private func ifReportsAreKept<Result>(_ request: () throws -> Result) throws -> Result? {
+    func ifFleetIsKnown<Result>(_ request: () throws -> Result) throws -> Result? {
         guard try isKmsd() else { return nil }
         do {
             return try request()

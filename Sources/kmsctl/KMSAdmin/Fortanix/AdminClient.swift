@@ -202,6 +202,20 @@ package final class AdminClient {
         return response
     }
 
+    /// Whether the KMS accepts another API key. It opens no session.
+    package func accepts(_ credential: Secret) throws -> Bool {
+        let doing = "testing a credential"
+        let request = HTTPRequest(
+            .get, "/crypto/v1/keys?name=-", authorization: Secret(joining: [Secret("Basic "), credential]), body: nil,
+            isRepeatable: true)
+        let response = try exchange(request, doing: doing)
+        // kmsd responds with 429 after several refusals.
+        guard response.isSuccess || [401, 429].contains(response.status) else {
+            throw failure(response, to: request, doing: doing)
+        }
+        return response.isSuccess
+    }
+
     /// Another node may be a copy of kmsd, whose session this node would not know.
     private func renewSession(_ key: Secret, at node: Int) throws {
         let doing = "authenticating"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// Splits a configuration file of unknown syntax into words that may be paths. Each variable becomes `*`.
-struct PathWords {
+package struct PathWords {
     private let bytes: [UInt8]
     private var position: Int = 0
 
@@ -9,10 +9,10 @@ struct PathWords {
     private static var maxVariableBytes: Int { 256 }
     private static var maxWordBytes: Int { 4_096 }
 
-    init(_ bytes: [UInt8]) { self.bytes = bytes }
+    package init(_ bytes: [UInt8]) { self.bytes = bytes }
 
     /// Skips comments and PEM blocks.
-    mutating func next() -> String? {
+    package mutating func next() -> String? {
         while position < bytes.count {
             if position == 0 || bytes[position - 1] == UInt8(ascii: "\n"), skipIgnoredLine() { continue }
             guard position < bytes.count else { break }

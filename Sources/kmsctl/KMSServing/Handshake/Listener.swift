@@ -20,8 +20,12 @@ package struct Listener {
     /// The processes that have it open, as far as this user can see them.
     package var processes: Set<Process> = []
     package var processIDs: Set<pid_t> = []
+    /// Their systemd units, without the suffix.
+    package var units: Set<String> = []
     /// What a descriptor in /proc leads to.
     package var link: String = ""
+
+    package var address: String { "\(host):\(port)" }
 
     package init(host: String, port: UInt16) {
         self.host = host
@@ -46,6 +50,7 @@ package struct Listener {
             var listener = found
             listener.processes = owners[found.link] ?? []
             listener.processIDs = ids[found.link] ?? []
+            listener.units = Set(listener.processIDs.sorted().prefix(1).compactMap(ProcessStatus.unit))
             return listener
         }
     }

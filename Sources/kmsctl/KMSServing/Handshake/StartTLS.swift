@@ -4,7 +4,7 @@ import KMSSupport
 
 /// What a client says in plain text before its handshake.
 package enum StartTLS: String, Codable, CaseIterable, Sendable {
-    case smtp, imap, pop3, postgres
+    case smtp, imap, pop3, sieve, postgres
 
     /// Each request, and how its answer begins.
     private var dialog: [(request: [UInt8], answer: String)] {
@@ -12,6 +12,7 @@ package enum StartTLS: String, Codable, CaseIterable, Sendable {
         case .smtp: [([], "220 "), (Array("EHLO localhost\r\n".utf8), "250 "), (Array("STARTTLS\r\n".utf8), "220 ")]
         case .imap: [([], "* OK"), (Array("a STARTTLS\r\n".utf8), "a OK")]
         case .pop3: [([], "+OK"), (Array("STLS\r\n".utf8), "+OK")]
+        case .sieve: [([], "OK"), (Array("STARTTLS\r\n".utf8), "OK")]
         // The length and the code of an SSLRequest.
         case .postgres: [([0, 0, 0, 8, 0x04, 0xD2, 0x16, 0x2F], "S")]
         }
@@ -39,7 +40,7 @@ package enum StartTLS: String, Codable, CaseIterable, Sendable {
             if byte != 0x0D, byte != 0x0A { line.append(byte) }
             guard byte == 0x0A || self == .postgres else { continue }
             let text = String(decoding: line, as: UTF8.self)
-            let continues = text.dropFirst(3).first == "-" || text.hasPrefix("* ")
+            let continues = text.dropFirst(3).first == "-" || text.hasPrefix("* ") || text.hasPrefix("\"")
             if text.hasPrefix(expected) || !continues { return text }
             line = []
         }

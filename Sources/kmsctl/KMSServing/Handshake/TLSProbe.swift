@@ -26,6 +26,15 @@ package struct TLSProbe: Hashable, Codable, Sendable {
         }
     }
 
+    package struct Handshake {
+        /// As they were sent. There is at least one.
+        package let certificates: [Certificate]
+        /// The server's message that has its signature.
+        package let signedMessage: [UInt8]
+    }
+
+    private final class SignedMessage { var bytes: [UInt8] = [] }
+
     package let address: SocketAddress
     package private(set) var serverName: String?
     package var usesProxyProtocol: Bool = false
@@ -42,28 +51,30 @@ package struct TLSProbe: Hashable, Codable, Sendable {
         address.text + (serverName.map { " for \($0)" } ?? "") + (isLimitedToTLS12 ? " with TLS 1.2" : "")
     }
 
-    package func renamed(_ name: String) -> TLSProbe {
+    package func renamed(_ name: String?) -> TLSProbe {
         var probe = self
         probe.serverName = name
         return probe
     }
 
-    /// Returns the certificates as they were sent. There is at least one.
-    ///
-    /// - Parameter expected: selects among the RSA and EC certificates of one server.
     package func certificates(like expected: Certificate?) throws(Failure) -> [Certificate] {
+        try handshake(like: expected).certificates
+    }
+
+    /// - Parameter expected: selects among the RSA and EC certificates of one server.
+    package func handshake(like expected: Certificate?) throws(Failure) -> Handshake {
         if let algorithms = expected.flatMap(Self.algorithms) {
             do {
-                return try handshake(algorithms)
+                return try handshake(offering: algorithms)
             } catch {
                 if error.isUnresponsive || error.lacksVersion { throw error }
             }
         }
         // The server may still have a certificate with another type of key.
-        return try handshake(nil)
+        return try handshake(offering: nil)
     }
 
-    private func handshake(_ algorithms: String?) throws(Failure) -> [Certificate] {
+    private func handshake(offering algorithms: String?) throws(Failure) -> Handshake {
         let handler = signal(SIGPIPE, SIG_IGN)
         defer { signal(SIGPIPE, handler) }
         guard let socket = address.connect(SOCK_STREAM) else {
@@ -75,7 +86,8 @@ package struct TLSProbe: Hashable, Codable, Sendable {
         let context = SSL_CTX_new(TLS_client_method())
         defer { SSL_CTX_free(context) }
         guard let ssl = SSL_new(context) else { throw Failure(reason: "OpenSSL cannot create a connection") }
-        defer { SSL_free(ssl) }
+        let message = Self.signedMessage(of: ssl)
+        defer { withExtendedLifetime(message) { SSL_free(ssl) } }
         SSL_set_fd(ssl, socket)
         if isLimitedToTLS12 { SSL_ctrl(ssl, SSL_CTRL_SET_MAX_PROTO_VERSION, Int(TLS1_2_VERSION), nil) }
         if let ciphers, SSL_set_cipher_list(ssl, ciphers) != 1 { throw Failure(reason: "OpenSSL lacks these ciphers") }
@@ -99,7 +111,21 @@ package struct TLSProbe: Hashable, Codable, Sendable {
                 der: Array(UnsafeBufferPointer(start: der, count: Int(max(0, count)))), in: ToolContext.get())
         }
         guard !chain.isEmpty else { throw Failure(reason: "the server sent no certificate") }
-        return chain
+        return Handshake(certificates: chain, signedMessage: message.bytes)
+    }
+
+    /// The handshake fills it. It must outlive the connection.
+    private static func signedMessage(of ssl: OpaquePointer) -> SignedMessage {
+        let message = SignedMessage()
+        SSL_ctrl(ssl, SSL_CTRL_SET_MSG_CALLBACK_ARG, 0, Unmanaged.passUnretained(message).toOpaque())
+        SSL_set_msg_callback(ssl) { isSent, _, type, start, count, _, message in
+            let bytes = UnsafeRawBufferPointer(start: start, count: count)
+            guard isSent == 0, type == SSL3_RT_HANDSHAKE, let kind = bytes.first.map(CInt.init), let message,
+                kind == SSL3_MT_CERTIFICATE_VERIFY || kind == SSL3_MT_SERVER_KEY_EXCHANGE
+            else { return }
+            Unmanaged<SignedMessage>.fromOpaque(message).takeUnretainedValue().bytes = Array(bytes)
+        }
+        return message
     }
 
     private static var lastFailure: Failure {
@@ -136,7 +162,7 @@ package struct TLSProbe: Hashable, Codable, Sendable {
 
 extension CertificateChain {
     /// Whether a server sent this chain. It may add certificates, such as the root or those of its trust store.
-    func isSent(as certificates: [Certificate]) -> Bool {
+    package func isSent(as certificates: [Certificate]) -> Bool {
         certificates.first?.der == leaf.der && Set(certificates.map(\.der)).isSuperset(of: der)
     }
 }

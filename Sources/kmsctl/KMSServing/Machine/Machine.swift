@@ -22,6 +22,8 @@ package final class Machine {
     private let read: (Machine) -> [Entry]
     private var knownEntries: [Entry]?
     package private(set) lazy var state: SyncState = .load(prefix: statePrefix)
+    /// Those of the servers that sync treats side by side.
+    package let turns: Turns = Turns()
 
     /// - Parameter read: returns the servers in the order of a sync.
     package init(

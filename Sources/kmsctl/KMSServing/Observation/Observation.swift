@@ -98,6 +98,8 @@ package struct Observation {
     package var awaitsFirstStart: Bool = false
     /// The target of the handshake, if there was one.
     package var probe: TLSProbe?
+    /// The targets of its server's further handshakes.
+    package var otherProbes: Set<TLSProbe> = []
     /// What a handshake would select it with, also if none was made.
     package var target: TLSProbe?
 

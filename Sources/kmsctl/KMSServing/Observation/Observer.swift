@@ -26,6 +26,8 @@ package final class Observer {
     /// How many handshakes each server may get at other listeners than each site's first, and how many it has had.
     var listenerLimit: Int = 0
     var listenerChecks: [ServerName: Int] = [:]
+    /// Whether a full check covers each of a site's names at once, instead of in turns.
+    package var checksEveryListener: Bool { listenerLimit != Self.routineListenerLimit }
     /// Without it, a stopped server is reported at the first look.
     var restartWait: RestartWait?
 
@@ -126,7 +128,7 @@ package final class Observer {
         while true {
             var seen = read
             server.observe(site, depth, by: self, into: &seen)
-            guard restartWait?.waits(for: server, after: seen) == true else { return seen }
+            guard restartWait?.waits(for: server, after: seen, machine.turns) == true else { return seen }
         }
     }
 

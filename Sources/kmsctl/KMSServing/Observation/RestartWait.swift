@@ -24,11 +24,11 @@ final class RestartWait {
     }
 
     /// Returns true after a pause if the server deserves another look.
-    func waits(for server: any Server, after seen: Observation) -> Bool {
+    func waits(for server: any Server, after seen: Observation, _ turns: Turns) -> Bool {
         let outages: [FindingKind] = [.nginxStopped, .serviceStopped, .handshakeFails]
         let isKnown = outages.contains { $0.rawValue == seen.attempts.state }
         guard !isKnown, !seen.awaitsFirstStart, mayReturn(server, seen.served) else { return false }
-        Gate.pause(milliseconds: 250)
+        turns.waiting { Gate.pause(milliseconds: 250) }
         total += 250_000_000
         return true
     }

@@ -111,7 +111,8 @@ package final class SiteSync {
 
     package func run(_ sites: [InstalledSite]) throws -> [Outcome] {
         try checkRequest(for: sites)
-        for server in machine.servers { try sync(server, among: sites) }
+        for server in machine.servers where !server.followsOthers { try sync(server, among: sites) }
+        syncFollowers(among: sites)
         if machine.unreadable.isEmpty { attempt { try observer.formerKeys.keep(forSites: machine.installations) } }
         for server in machine.servers where options.coversGroup { server.followGroup(in: self) }
         var reporter = SyncReporter(observer: observer, failure: failure)
@@ -137,6 +138,14 @@ package final class SiteSync {
     }
 
     // MARK: One server
+
+    /// None waits for another's reload or handshake.
+    private func syncFollowers(among sites: [InstalledSite]) {
+        let followers = machine.servers.filter(\.followsOthers)
+        let start = outcomes.count
+        machine.turns.run(followers.map { server in { self.attempt { try self.sync(server, among: sites) } } })
+        outcomes[start...].sort { $0.site.server.text < $1.site.server.text }
+    }
 
     /// Each server has its own transactions, so that its failure reaches no other.
     private func sync(_ server: any Server, among all: [InstalledSite]) throws {

@@ -34,11 +34,11 @@ struct ServiceOffer {
                 services.append(service)
                 otherUsers.removeAll(where: files.contains)
                 details.append(
-                    "Add the service \(program.name) at \(service.probe.address.text), because \(FileUsers.clause(files)) its files."
+                    "Add the service \(program.name) at \(service.addresses.joined(separator: ", ")), because \(FileUsers.clause(files)) its files."
                 )
             } catch {
                 otherUsers = (otherUsers + files).unique
-                details.append("\(program.name) cannot become a service: \(CommandFailure(error).message).")
+                details.append("\(program.name) cannot become a service: \(CommandFailure(error).sentence)")
             }
         }
     }

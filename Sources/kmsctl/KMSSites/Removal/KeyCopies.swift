@@ -3,6 +3,7 @@ import CommandSupport
 import KMSAdmin
 import KMSChains
 import KMSNginx
+import KMSServices
 import KMSServing
 import KMSSupport
 import OpenSSLCrypto
@@ -21,7 +22,10 @@ package enum KeyCopies {
     static func find(of sites: [SiteList.Entry], _ nginx: LocalNginx) -> [String] {
         let digests = Set(sites.filter { !$0.hadEngineKey }.map(\.publicKey))
         let originals = sites.flatMap(\.edits).filter { $0.digest != nil }.map(\.source).unique
-        return find(digests, besides: originals, nginx).values.flatMap(\.self).unique.sorted()
+        let entries = nginx.searchRoot.isEmpty ? Postfix.entries(for: sites.flatMap(\.hosts)) : []
+        let tables = entries.filter { !digests.isDisjoint(with: keyDigests(in: $0.content.withBytes(Array.init))) }
+        return (find(digests, besides: originals, nginx).values.flatMap(\.self) + tables.map { "Postfix's table " + $0.table })
+            .unique.sorted()
     }
 
     /// The copies of each key, by its digest.

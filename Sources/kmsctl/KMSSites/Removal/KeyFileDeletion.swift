@@ -94,7 +94,7 @@ package final class KeyFileDeletion: SiteChange {
         if !users.gaps.isEmpty {
             caveats.append("The search for other users of the files could not cover \(Output.firstFew(users.gaps)).")
         }
-        let pending = try nginx.services().compactMap(\.service).filter(\.isPending)
+        let lagging = try laggingServices(of: candidates.map(\.site.name))
         var slots: [String: (session: SharedSession, backup: LastBackup?)] = [:]
         try Progress.each(candidates, "testing keys") { site, files in
             let slot = try slots[site.slot] ?? connect(session(site.slot))
@@ -106,11 +106,8 @@ package final class KeyFileDeletion: SiteChange {
             for file in files {
                 var item: Item = Item(file: file, key: site.key)
                 try checkContent(&item)
-                for service in pending where service.stem == site.name {
-                    item.add(
-                        "\(service.program) has not moved to the KMS yet.",
-                        remedy: "`\(service.command)` prints the steps.",
-                        isOverridden: overrides.used)
+                for (stem, cause) in lagging where [nil, site.name].contains(stem) {
+                    item.add(cause.message, remedy: cause.remedy ?? "", isOverridden: overrides.used)
                 }
                 if case let found = users.users(of: file.target), !found.isEmpty {
                     item.add(
@@ -124,6 +121,23 @@ package final class KeyFileDeletion: SiteChange {
                 items.append(item)
             }
         }
+    }
+
+    /// Why a program may still need the key file of a site. Each listener gets a handshake now.
+    ///
+    /// - Returns: no site for a service whose record cannot be read.
+    private func laggingServices(of sites: [String]) throws -> [(site: String?, cause: CommandFailure)] {
+        var access = ProgramAccess()
+        access.searchesAgain = true
+        let machine = Machine(with: .readable(nginx), try MachineSettings(nil), programs: access)
+        let scope = Survey.Scope(servers: { $0.label != nil }) { $0.filter { sites.contains($0.service?.stem ?? "") } }
+        let survey = try Survey(machine, of: scope, .signature)
+        return survey.unreadable.map { (nil, CommandFailure(.refused, $0.cause.message + ".", remedy: $0.cause.remedy)) }
+            + survey.statuses.compactMap { status in
+                guard let service = status.site.service, !status.laggingAddresses.isEmpty else { return nil }
+                let cause = "\(service.program) has not moved to the KMS at \(Output.firstFew(status.laggingAddresses))."
+                return (service.stem, CommandFailure(.refused, cause, remedy: "See `kmsctl service list`."))
+            }
     }
 
     private func connect(_ session: SharedSession) throws -> (session: SharedSession, backup: LastBackup?) {

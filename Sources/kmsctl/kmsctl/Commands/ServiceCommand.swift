@@ -12,7 +12,7 @@ struct ServiceCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
             commandName: "service", abstract: "Let other TLS servers on this machine follow a site.",
-            subcommands: [Add.self, List.self, Remove.self])
+            subcommands: [Add.self, List.self, Pause.self, Resume.self, Remove.self])
     }
 
     struct Add: ParsableCommand {
@@ -24,7 +24,7 @@ struct ServiceCommand: ParsableCommand {
 
                       kmsctl service add postfix --site mail.example.com
 
-                    It prints the lines for the program's configuration, which it never edits. A repeat prints them again. \
+                    It prints the changes to the program's configuration, which it never edits. A repeat prints them again. \
                     `kmsctl nginx sync` deploys each new certificate, also on a machine without NGINX.
                     """)
         }
@@ -42,13 +42,21 @@ struct ServiceCommand: ParsableCommand {
         var serverFile: String?
         @Option(
             help: ArgumentHelp(
-                "Where the program serves TLS. Default: a port that it listens on.", valueName: "[host:]port"))
+                "One place where the program serves TLS. kmsctl finds its others. Default: a port that it listens on.", valueName: "[host:]port"))
         var address: String?
         @Option(
             name: .customLong("starttls"), help: ArgumentHelp("What it speaks there before TLS.", valueName: "protocol")
         )
         var startTLS: StartTLS?
-        @Flag(help: "The program does not serve TLS there yet, so skip that test.")
+        @Option(
+            name: .customLong("except"),
+            help: ArgumentHelp("Do not watch this address, because the program only forwards it.", valueName: "[host:]port"))
+        var exceptedAddresses: [String] = []
+        @Option(
+            name: .customLong("credential-file"),
+            help: ArgumentHelp("The program's own credential, for a KMS other than kmsd.", valueName: "[slot=]file"))
+        var credentialFiles: [String] = []
+        @Flag(help: "The program does not serve the site there yet, so skip that test.")
         var newListener: Bool = false
         @Option(help: ArgumentHelp("The user who loads the key.", valueName: "name"))
         var user: String?
@@ -79,6 +87,8 @@ struct ServiceCommand: ParsableCommand {
             request.keyFile = keyFile
             request.chainFile = chainFile
             request.isNewListener = newListener
+            request.exceptedAddresses = exceptedAddresses
+            request.credentialFiles = credentialFiles
             let file = try serverFile.map(ServerAccess.readFile)
             let added = try ServiceCommand.changing(nginx, options) {
                 try $0.add(request, site: site, file: file, usesTimer: !noTimer)
@@ -92,7 +102,7 @@ struct ServiceCommand: ParsableCommand {
     struct List: ParsableCommand {
         static var configuration: CommandConfiguration {
             CommandConfiguration(
-                abstract: "List the services, after a handshake with each. It fails if one has a failure.")
+                abstract: "List the services, after a handshake with each listener. It fails if one has a failure.")
         }
 
         @OptionGroup var nginx: NginxOption
@@ -107,7 +117,7 @@ struct ServiceCommand: ParsableCommand {
                 var table = Table("PROGRAM", "SITE", "ADDRESS", "KEY", "EXPIRES", "STATE")
                 for (row, status) in zip(rows, statuses) {
                     table.add(
-                        row.service, row.names.first, status.site.service?.probe.address.text, row.key,
+                        row.service, row.names.first, status.site.service?.addresses.joined(separator: ","), row.key,
                         row.not_after.map { String($0.prefix { $0 != "T" }) }, row.state)
                 }
                 return table.text(empty: "This machine has no service.") + SiteProblem.all(in: statuses).text
@@ -119,16 +129,52 @@ struct ServiceCommand: ParsableCommand {
         }
     }
 
+    struct Pause: ParsableCommand {
+        static var configuration: CommandConfiguration {
+            CommandConfiguration(
+                abstract: "Say that a program is stopped on purpose, so that it raises no alarm.",
+                discussion: "Sync keeps its files current, and does not start it. The pause ends when it runs again.")
+        }
+
+        @Argument(help: "Name of the program.")
+        var program: String
+        @OptionGroup var nginx: NginxOption
+        @OptionGroup var options: ConnectionOptions
+
+        func run() throws {
+            let addresses = try ServiceCommand.changing(nginx, options) { try $0.pause(program: program, true) }
+            try Output.show(["addresses": addresses], changed: true, asJSON: options.json) {
+                "\(program) may be stopped at \(addresses.joined(separator: ", ")), until it runs again."
+            }
+        }
+    }
+
+    struct Resume: ParsableCommand {
+        static var configuration: CommandConfiguration {
+            CommandConfiguration(abstract: "End a pause, so that a stopped program raises an alarm again.")
+        }
+
+        @Argument(help: "Name of the program.")
+        var program: String
+        @OptionGroup var nginx: NginxOption
+        @OptionGroup var options: ConnectionOptions
+
+        func run() throws {
+            let addresses = try ServiceCommand.changing(nginx, options) { try $0.pause(program: program, false) }
+            try Output.show(["addresses": addresses], changed: true, asJSON: options.json) { "\(program) must run again." }
+        }
+    }
+
     struct Remove: ParsableCommand {
         static var configuration: CommandConfiguration {
-            CommandConfiguration(abstract: "Delete a service's files and credential. The site stays in the KMS.")
+            CommandConfiguration(abstract: "Delete a service's files, and end its credential. The site stays in the KMS.")
         }
 
         @Argument(help: "Name of the program.")
         var program: String
         @Option(help: ArgumentHelp("Only this one of its sites.", valueName: "name"))
         var site: String?
-        @Flag(help: "Remove it although a file under /etc still names its files.")
+        @Flag(help: "Remove it although a file under /etc names its files, or the KMS cannot end its credential.")
         var force: Bool = false
         @OptionGroup var nginx: NginxOption
         @OptionGroup var options: ConnectionOptions

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""NGINX and six other programs share two certificates, under systemd. The tests build on each other."""
+"""NGINX and six other programs share three certificates, under systemd. The tests build on each other."""
 
 import json
 import re
@@ -8,24 +8,43 @@ import shutil
 import pytest
 
 from advice import quoted_advice
-from pages import code_block
-from processes import run, wait_until
-from services.data_center import DataCenter
+from pages import code_block, inline_code
+from printed_edits import make_edits
+from processes import clean_environment, run, wait_until
+from services.data_center import DataCenter, network
+from services.openbao import PROGRAM
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 
-WWW, DB = "www.example.com", "db.example.com"
+WWW, DB, SHOP = "www.example.com", "db.example.com", "shop.example.com"
 LIVE = f"/etc/letsencrypt/live/{WWW}"
-# Each program's site, unit and options of `openssl s_client`.
-PROGRAMS = {
-    "haproxy": (WWW, "haproxy", "-connect 127.0.0.1:8443"),
-    "apache": (WWW, "apache2", "-connect 127.0.0.1:9443"),
-    "postfix": (WWW, "postfix", "-connect 127.0.0.1:25 -starttls smtp"),
-    "dovecot": (WWW, "dovecot", "-connect 127.0.0.1:143 -starttls imap"),
-    "postgresql": (DB, "postgresql", "-connect 127.0.0.1:5432 -starttls postgres"),
-    "mosquitto": (DB, "mosquitto", "-connect 127.0.0.1:8883"),
-}
-UNITS = " ".join(unit for _, unit, _ in PROGRAMS.values())
+# Each is a program, a site, a port, and the protocol before the handshake.
+ENDPOINTS = [
+    *(("haproxy", site, 8443, "") for site in (WWW, DB)),
+    *(("apache", site, 9443, "") for site in (WWW, DB)),
+    *(("postfix", DB, *port) for port in ((25, "smtp"), (465, ""), (587, "smtp"))),
+    *(("dovecot", WWW, *port) for port in ((143, "imap"), (993, ""), (110, "pop3"))),
+    ("dovecot", DB, 993, ""),
+    *(("postgresql", DB, port, "postgres") for port in (5432, 5433)),
+    *(("mosquitto", WWW, port, "") for port in (8883, 8081)),
+]
+# Postfix's SNI table has this one.
+REFUSED = ("postfix", SHOP, 25, "smtp")
+SERVICES = list(dict.fromkeys((program, site) for program, site, _, _ in ENDPOINTS))
+UNITS = "haproxy apache2 postfix dovecot postgresql mosquitto"
+CIPHERS = "ADH-AES256-GCM-SHA384 AES128-GCM-SHA256 ECDHE-RSA-AES128-SHA ECDHE-ECDSA-AES128-SHA"
+VIRTUAL_HOST = """<VirtualHost *:9443>
+ServerName {}
+SSLEngine on
+SSLCertificateFile {}
+SSLCertificateKeyFile {}
+{}
+</VirtualHost>
+"""
+NGINX_SITE = (
+    "server {{ listen 443 ssl; server_name {0}.example.com; ssl_certificate {1}.crt; ssl_certificate_key {1}.key; }}\n"
+)
+BROKER_FILES = "certfile /etc/mosquitto/certs/www.crt\nkeyfile /etc/mosquitto/certs/www.key\n"
 FILES = {
     "/etc/haproxy/haproxy.cfg": """global
     user haproxy
@@ -36,39 +55,35 @@ defaults
     timeout client 30s
     timeout server 30s
 frontend www
-    bind :8443 ssl crt /etc/haproxy/www.pem
+    bind :8443 ssl crt /etc/haproxy/certs/
     http-request return status 200
 """,
     "/etc/apache2/ports.conf": "Listen 9443\n",
-    "/etc/apache2/sites-enabled/www.conf": f"""<VirtualHost *:9443>
-ServerName {WWW}
-SSLEngine on
-SSLCertificateFile {LIVE}/fullchain.pem
-SSLCertificateKeyFile {LIVE}/privkey.pem
-</VirtualHost>
-""",
-    "/etc/dovecot/conf.d/10-ssl.conf": f"ssl = yes\nssl_cert = <{LIVE}/fullchain.pem\nssl_key = <{LIVE}/privkey.pem\n",
-    "/etc/mosquitto/conf.d/tls.conf": "listener 8883\ncertfile /etc/db/db.crt\nkeyfile /etc/db/db.key\n",
-    "/etc/nginx/conf.d/db.conf": f"""server {{
-    listen 443 ssl; server_name {DB};
-    ssl_certificate /etc/db/db.crt; ssl_certificate_key /etc/db/db.key;
-}}
-""",
+    "/etc/apache2/sites-enabled/www.conf": VIRTUAL_HOST.format(WWW, f"{LIVE}/fullchain.pem", f"{LIVE}/privkey.pem", ""),
+    "/etc/apache2/sites-enabled/db.conf": VIRTUAL_HOST.format(
+        DB, "/etc/db/db.crt", "/etc/db/db.key", "SSLCipherSuite AESGCM:!aNULL"
+    ),
+    "/etc/mosquitto/conf.d/tls.conf": f"listener 8883\n{BROKER_FILES}listener 8081\nprotocol websockets\n{BROKER_FILES}",
+    "/etc/nginx/conf.d/db.conf": NGINX_SITE.format("db", "/etc/db/db"),
+    "/etc/nginx/conf.d/shop.conf": NGINX_SITE.format("shop", "/etc/shop/shop"),
+    "/etc/postfix/sni": f"{SHOP} /etc/shop/shop.key /etc/shop/shop.crt\n",
 }
-# The operator knows these files, which kmsctl only describes.
-PLACES = {"apache": "/etc/apache2/sites-enabled/www.conf", "mosquitto": "/etc/mosquitto/conf.d/tls.conf"}
+DOVECOT = {
+    "bookworm": "ssl_cert = <{}\nssl_key = <{}\n",
+    "trixie": "ssl_server_cert_file = {}\nssl_server_key_file = {}\n",
+}
 
 
-def buy(machine, request: str, file: str):
+def buy(machine, request: str, file: str, name: str = DB):
     """A CA without ACME, whose root the machine trusts."""
     machine.shell(f"""
         openssl x509 -req -in {request} -CA ca.crt -CAkey ca.key -days 200 -out {file} \
-            -extfile <(echo subjectAltName=DNS:{DB}; echo extendedKeyUsage=serverAuth)
+            -extfile <(echo subjectAltName=DNS:{name}; echo extendedKeyUsage=serverAuth)
     """)
 
 
 def set_up_with_key_files(center, web):
-    packages = "apache2 dovecot-imapd haproxy mosquitto postfix postgresql"
+    packages = "apache2 dovecot-imapd dovecot-pop3d haproxy mosquitto postfix postgresql"
     web.machine.write("/usr/sbin/policy-rc.d", "#!/bin/sh\nexit 101\n", "755")
     web.shell(f"apt-get install kms-nginx python3-certbot-nginx {packages}", DEBIAN_FRONTEND="noninteractive")
     web.shell("rm /usr/sbin/policy-rc.d; systemctl daemon-reload; systemctl start systemd-journald-dev-log.socket")
@@ -77,30 +92,54 @@ def set_up_with_key_files(center, web):
         openssl req -x509 -newkey ec -pkeyopt group:P-256 -noenc -subj /CN=Seller -keyout ca.key -out ca.crt -days 999
         cp ca.crt /usr/local/share/ca-certificates/seller.crt; update-ca-certificates
         mkdir /etc/db; openssl req -newkey rsa:2048 -noenc -subj /CN={DB} -keyout /etc/db/db.key -out db.csr
-        chgrp ssl-cert /etc/db/db.key; chmod 0640 /etc/db/db.key; adduser mosquitto ssl-cert
+        chgrp ssl-cert /etc/db/db.key; chmod 0640 /etc/db/db.key
+        mkdir /etc/shop; openssl req -newkey rsa:2048 -noenc -subj /CN={SHOP} -keyout /etc/shop/shop.key -out shop.csr
     """)
     buy(web, "db.csr", "/etc/db/db.crt")
-    for path, text in FILES.items():
+    buy(web, "shop.csr", "/etc/shop/shop.crt", SHOP)
+    pair = DOVECOT[center.web_suite].format
+    named = f"local_name {DB} {{\n{pair('/etc/db/db.crt', '/etc/db/db.key')}}}\n"
+    dovecot = "ssl = yes\n" + pair(f"{LIVE}/fullchain.pem", f"{LIVE}/privkey.pem") + named
+    for path, text in (FILES | {"/etc/dovecot/conf.d/10-ssl.conf": dovecot}).items():
         web.machine.write(path, text)
     web.shell(f"""
-        cat {LIVE}/fullchain.pem {LIVE}/privkey.pem >/etc/haproxy/www.pem
+        mkdir /etc/haproxy/certs
+        cat {LIVE}/fullchain.pem {LIVE}/privkey.pem >/etc/haproxy/certs/www.pem
+        cat /etc/db/db.crt /etc/db/db.key >/etc/haproxy/certs/db.pem
+        install -o mosquitto {LIVE}/fullchain.pem /etc/mosquitto/certs/www.crt
+        install -o mosquitto -m 0600 {LIVE}/privkey.pem /etc/mosquitto/certs/www.key
         a2enmod ssl; a2dissite 000-default
-        postconf -e smtpd_tls_cert_file={LIVE}/fullchain.pem smtpd_tls_key_file={LIVE}/privkey.pem
-        sed -Ei "s|^(ssl_cert_file =).*|\\1 '/etc/db/db.crt'|; s|^(ssl_key_file =).*|\\1 '/etc/db/db.key'|" \
-            /etc/postgresql/*/main/postgresql.conf
-        sed -i '/^\\[renewalparams/a renew_hook = systemctl reload postfix dovecot apache2' \\
-            /etc/letsencrypt/renewal/*.conf
+        postconf -e smtpd_tls_cert_file=/etc/db/db.crt smtpd_tls_key_file=/etc/db/db.key \\
+            'smtpd_tls_exclude_ciphers=aNULL, SHA1' tls_server_sni_maps=hash:/etc/postfix/sni
+        postmap -F /etc/postfix/sni
+        printf '%s\\n' '465 inet n - y - - smtpd' '  -o smtpd_tls_wrappermode=yes' '587 inet n - y - - smtpd' \\
+            '  -o smtpd_tls_cert_file=/etc/db/db.crt' '  -o smtpd_tls_key_file=/etc/db/db.key' >>/etc/postfix/master.cf
+        pg_createcluster $(ls /etc/postgresql) second
+        sed -Ei "s|^(ssl_cert_file =).*|\\1 '/etc/db/db.crt'|; s|^(ssl_key_file =).*|\\1 '/etc/db/db.key'|" \\
+            /etc/postgresql/*/*/postgresql.conf
+        sed -i '/^\\[renewalparams/a renew_hook = systemctl reload dovecot apache2' /etc/letsencrypt/renewal/*.conf
         systemd-tmpfiles --create || :
+        systemctl daemon-reload
         systemctl restart nginx {UNITS}
     """)
+    wait_for_the_programs(web)
+    web.shell("cd /; runuser -u postgres -- psql -c \"ALTER SYSTEM SET ssl_key_file = '/etc/db/db.key'\"")
 
 
-@pytest.fixture(scope="module", params=["kmsd", "openbao"])
+def wait_for_the_programs(web):
+    wait_until(
+        lambda: web.shell("pg_isready -p 5432 || :; pg_isready -p 5433 || :").count("accepting") == 2,
+        "PostgreSQL's start",
+    )
+
+
+@pytest.fixture(scope="module", params=["kmsd-bookworm", "kmsd-trixie", "openbao-bookworm"])
 def center(request, root, debs, tmp_path_factory):
-    packages = debs("bookworm")
+    kms, suite = request.param.split("-")
+    packages = debs(suite)
     run(root / "pkcs11-conf/packaging/index", packages)
-    with DataCenter(tmp_path_factory.mktemp("services"), packages) as center:
-        if request.param == "kmsd":
+    with DataCenter(tmp_path_factory.mktemp("services"), packages, suite) as center:
+        if kms == "kmsd":
             center.install_kmsd()
         else:
             center.start_cluster()
@@ -113,40 +152,52 @@ def center(request, root, debs, tmp_path_factory):
     shutil.rmtree(packages)
 
 
-def served(machine, program: str) -> str:
+def client(endpoint) -> str:
+    _, site, port, protocol = endpoint
+    return f"openssl s_client -connect 127.0.0.1:{port} -servername {site}" + f" -starttls {protocol}" * bool(protocol)
+
+
+def served(machine, endpoint) -> int:
     """The serial number of the certificate that a verifying client gets."""
-    name, _, options = PROGRAMS[program]
-    client = f"openssl s_client {options} -servername {name} -verify_hostname {name} -verify_return_error"
-    return re.search(r"serial=(\w+)", machine.shell(f"{client} </dev/null | openssl x509 -noout -serial"))[1]
+    command = f"{client(endpoint)} -verify_hostname {endpoint[1]} -verify_return_error </dev/null >session"
+    return int(re.search(r"serial=(\w+)", machine.shell(f"{command}; openssl x509 -noout -serial <session"))[1], 16)
+
+
+def accepted_ciphers(machine) -> set[str]:
+    """Each is an endpoint's number and a cipher."""
+    tries = (
+        f'{client(endpoint)} -tls1_2 -cipher "$c:@SECLEVEL=0" </dev/null &>/dev/null && echo "accepts {number}-$c" || :'
+        for number, endpoint in enumerate(ENDPOINTS)
+    )
+    return set(re.findall(r"accepts (\d+-[A-Z]\S+)", machine.shell(f"for c in {CIPHERS}; do {'; '.join(tries)}; done")))
 
 
 def assert_all_serve_the_stored_chains(center) -> dict[str, int]:
+    """A client tries each endpoint, and status agrees."""
     stored = {}
-    for name in (WWW, DB):
+    for name in (WWW, DB, SHOP):
         text = center.kms.shell(f"kmsctl cert export --site {name} | openssl x509 -noout -serial")
         stored[name] = int(re.search(r"serial=(\w+)", text)[1], 16)
-    assert {program: int(served(center.web, program), 16) for program in PROGRAMS} == {
-        program: stored[name] for program, (name, _, _) in PROGRAMS.items()
-    }
+    endpoints = [*ENDPOINTS, REFUSED]
+    assert {one: served(center.web, one) for one in endpoints} == {one: stored[one[1]] for one in endpoints}
+    assert [row["state"] for row in as_json(center.web, "kmsctl service list")] == ["ok"] * len(SERVICES)
     return stored
 
 
 def set_lines(machine, steps: dict):
-    """Puts each printed line in the place of the old one with its name, or else at the end."""
-    for edit in steps["configuration"]:
-        path = PLACES.get(steps["program"]) or edit["file"].partition(",")[0]
-        text = machine.machine.read(path)
-        for line in edit["lines"]:
-            name = re.escape(line.split()[0])
-            if line.startswith("ssl crt"):
-                text = re.sub("ssl crt .*", line, text)
-            elif line == "ssl-mode-async":
-                text = text.replace("global\n", f"global\n    {line}\n")
-            elif line[0] not in " }" and not line.startswith("service") and re.search(f"(?m)^{name}[ =]", text):
-                text = re.sub(f"(?m)^{name}[ =].*", line, text)
-            else:
-                text += line + "\n"
-        machine.machine.write(path, text)
+    assert make_edits(steps, machine.machine.read, machine.machine.write, machine.shell) == []
+
+
+def give_credential(center, machine, advice: str, command: str):
+    """Runs the printed commands of `bao`."""
+    variables = {"BAO_ADDR": center.kms.variables["BAO_ADDR"], "BAO_CACERT": str(center.cluster.nodes[0].ca_file)}
+    environment = clean_environment(BAO_TOKEN=center.kms.machine.read("/root/.vault-token"), **variables)
+    environment["PATH"] = f"{PROGRAM.parent}:{environment['PATH']}"
+    with network(center.kms):
+        run("bash", "-ec", "\n".join(re.findall(r"`([^`]*\bbao [^`]*)`", advice)), cwd=center.folder, env=environment)
+    file = re.search(r"--credential-file (\S+)", advice)[1]
+    machine.machine.write(f"/root/{file}", (center.folder / file).read_text(), "600")
+    return as_json(machine, f"{command} --credential-file {file}")
 
 
 def as_json(machine, command: str):
@@ -164,32 +215,59 @@ def test_fifteen_commands_move_them_all(center):
     typed(center.kms, f"kmsctl renewer setup --group web --acme-email a@example.com --acme-server {center.directory}")
     typed(center.kms, "kmsctl server add web1 --group web")
     center.hand_over(web)
-    before = web.shell("cat /etc/{haproxy/haproxy.cfg,postfix/main.cf}")
+    before, ciphers = web.shell("cat /etc/{haproxy/haproxy.cfg,postfix/main.cf}"), accepted_ciphers(web)
     output = typed(web, "kmsctl nginx adopt web1.kms --yes")
     assert web.shell("cat /etc/{haproxy/haproxy.cfg,postfix/main.cf}") == before
-    assert web.shell("kmsctl service list").count("service-pending\n") == len(PROGRAMS)
+    assert web.shell("kmsctl service list").count("service-pending\n") == len(SERVICES), output
+    assert "cannot have a key reference" in web.shell(f"! kmsctl service add postfix --site {SHOP}")
     assert "postfix has not moved" in web.shell("! kmsctl nginx delete-key-files --yes --allow-no-backup")
-    for program, (name, _, _) in PROGRAMS.items():
-        steps = as_json(web, f"kmsctl service add {program} --site {name}")
-        assert all(line in output for edit in steps["configuration"] for line in edit["lines"]), output
+    for program, site in SERVICES:
+        command = f"kmsctl service add {program} --site {site}"
+        steps = as_json(web, command)
+        if steps["credential"]:
+            assert center.cluster and not steps["configuration"]
+            steps = give_credential(center, web, " ".join(steps["credential"]), command)
+        assert center.cluster or f"To move {program} to the KMS for {site}" in output
         set_lines(web, steps)
     # The programs still run without the provider.
-    assert "now serves" not in web.shell("kmsctl nginx sync")
+    assert "now serves" not in web.shell("kmsctl nginx sync || :")
     typed(web, f"systemctl restart {UNITS}")
-    wait_until(lambda: "accepting" in web.shell("pg_isready || :"), "PostgreSQL's start")
+    wait_for_the_programs(web)
     typed(web, "kmsctl nginx sync")
-    assert web.shell("kmsctl service list").count(" ok\n") == len(PROGRAMS)
+    assert_all_serve_the_stored_chains(center)
+    assert ciphers and accepted_ciphers(web) <= ciphers
     if not center.cluster:
         center.kms.prove_backup()
         center.commands += ["copy the master key", "kmsd backup", "kmsd test-backup", "kmsd backup --copy-to"]
-    output = typed(web, "kmsctl nginx delete-key-files --yes" + " --allow-no-backup" * bool(center.cluster))
-    assert "/etc/haproxy/www.pem has one of these private keys too" in output
-    typed(web, "rm /etc/haproxy/www.pem")
-    web.shell(f"! test -e {LIVE}/privkey.pem && ! test -e /etc/db/db.key")
+    output = typed(web, "! kmsctl nginx delete-key-files --yes" + " --allow-no-backup" * bool(center.cluster))
+    assert "/etc/postfix/sni appears to use it" in output and "Postfix's table hash:/etc/postfix/sni has" in output
+    copies = re.findall(r"(/\S+) has one of these private keys too", output.replace("hash:/", ""))
+    typed(web, f"rm {' '.join(set(copies) - {'/postfix/sni'})}")
+    web.shell(
+        f"! test -e {LIVE}/privkey.pem && ! test -e /etc/db/db.key && ! grep -rl 'BEGIN PRIVATE' /etc/{{haproxy,mosquitto}}"
+    )
     # With the move of the server file.
     assert len(center.commands) + 1 <= 15, center.commands
+    web.shell(f"systemctl restart {UNITS}")
+    wait_for_the_programs(web)
     assert_all_serve_the_stored_chains(center)
     assert f"{WWW} (apache)" in web.shell("kmsctl status")
+
+
+def test_a_program_has_only_its_keys_and_its_children_work(center):
+    folder = "/etc/kms-pkcs11/services"
+
+    def as_user(user: str, program: str) -> str:
+        return f"runuser -u {user} -- env OPENSSL_CONF={folder}/{program}/openssl.cnf KMS_PKCS11_CONF={folder}/{program}/kms-pkcs11.conf"
+
+    sign = "openssl dgst -sha256 -sign /tmp/{}-example-com.pem /etc/hosts >/dev/null"
+    center.web.shell(f"""
+        cd /tmp; install -m 0644 /etc/nginx/kms/*.pem .
+        {as_user("mosquitto", "mosquitto")} {sign.format("www")}
+        if {as_user("mosquitto", "mosquitto")} {sign.format("db")}; then exit 1; fi
+        if setpriv --reuid nobody --regid mosquitto --clear-groups cat {folder}/mosquitto/api-key-*; then exit 1; fi
+        {as_user("www-data", "apache")} openssl req -new -newkey ed25519 -noenc -subj /CN=child -keyout - >/dev/null
+    """)
 
 
 def test_each_serves_the_next_renewal(center):
@@ -202,8 +280,7 @@ def test_each_serves_the_next_renewal(center):
     center.kms.shell(f"kmsctl cert import --site {DB} --file new.crt")
     center.run_timers()
     new = assert_all_serve_the_stored_chains(center)
-    assert not set(old.values()) & set(new.values())
-    assert center.web.shell("kmsctl service list").count(" ok\n") == len(PROGRAMS)
+    assert [name for name in new if new[name] != old[name]] == [WWW, DB]
 
 
 def test_a_stolen_key_waits_for_each_program(center):
@@ -212,10 +289,10 @@ def test_a_stolen_key_waits_for_each_program(center):
     center.kms.shell(f"! {rotate}")
     # One program's failure reaches no other.
     output = web.shell("! kmsctl nginx sync")
-    assert "rolled back" in output and "postfix@www-example-com: certificate deployed" in output
+    assert "rolled back" in output and "dovecot@www-example-com: certificate deployed" in output
     output = center.kms.shell(f"! {rotate}")
     assert "haproxy on web1" in output and "must first move" in output
-    assert served(web, "haproxy") != served(web, "postfix")
+    assert served(web, ENDPOINTS[0]) != served(web, ("mosquitto", WWW, 8081, ""))
     web.shell("sed -i /^broken/d /etc/haproxy/haproxy.cfg; kmsctl nginx sync; systemctl start kms-nginx-sync.timer")
     output = center.kms.shell(f"{rotate} || :")
     assert "have not reported" not in output, output
@@ -226,7 +303,7 @@ def test_a_reboot(center):
     center.web.shell(f"systemctl stop {UNITS}")
     center.reboot(center.web)
     center.web.shell(f"systemctl start {UNITS}")
-    wait_until(lambda: "accepting" in center.web.shell("pg_isready || :"), "PostgreSQL's start")
+    wait_for_the_programs(center.web)
     assert_all_serve_the_stored_chains(center)
 
 
@@ -240,7 +317,14 @@ def test_a_stopped_service_is_mailed(center):
     mail = center.kms.machine.read("/root/mail")
     assert "thread priority" not in center.kms.shell("journalctl --sync; journalctl --unit kms-renewer")
     assert "dovecot accepts no connection" in mail and "down" in mail.partition("\n\n")[0], mail
+    center.web.shell(code_block("services.md", "service pause") + "\nkmsctl nginx sync")
+    assert "accepts no connection" not in center.kms.shell("kmsctl status || :")
     center.web.shell("systemctl start dovecot; kmsctl nginx sync")
+    center.web.shell("systemctl stop postgresql@*-second")
+    assert "accepts no connection at 127.0.0.1:5433" in center.web.shell("! kmsctl service list")
+    center.web.shell("systemctl restart postgresql")
+    wait_for_the_programs(center.web)
+    center.web.shell("kmsctl nginx sync")
 
 
 def test_a_new_credential_and_a_broken_nginx(center):
@@ -257,6 +341,26 @@ def test_a_new_credential_and_a_broken_nginx(center):
     web.shell("rm /etc/nginx/conf.d/broken.conf; kmsctl nginx sync")
 
 
+def test_another_program(center):
+    web = center.web
+    web.shell("apt-get install stunnel4")
+    web.shell(
+        "openssl req -x509 -newkey ed25519 -noenc -subj /CN=old -keyout /etc/stunnel/old.key -out /etc/stunnel/old.crt"
+    )
+    lines = "foreground = yes\n[db]\naccept = 6443\nconnect = 80\ncert = {}\nkey = {}\n"
+    web.machine.write("/etc/stunnel/db.conf", lines.format("/etc/stunnel/old.crt", "/etc/stunnel/old.key"))
+    web.shell("systemctl start stunnel@db")
+    wait_until(lambda: ":6443" in web.shell("ss -ltn"), "stunnel's start")
+    command = code_block("services.md", "service add stunnel").strip()
+    steps = (
+        give_credential(center, web, web.shell(f"! {command}"), command) if center.cluster else as_json(web, command)
+    )
+    web.machine.write("/etc/stunnel/db.conf", lines.format(steps["certificate_file"], steps["key_file"]))
+    assert "stunnel now serves" in web.shell("\n".join(steps["commands"]))
+    assert served(web, ("stunnel", DB, 6443, "")) == served(web, ENDPOINTS[1])
+    web.shell("systemctl stop stunnel@db; rm /etc/stunnel/db.conf; kmsctl service remove stunnel")
+
+
 def test_a_machine_without_nginx(center):
     mail = center.add_server()
     mail.shell("apt-get install kmsctl kms-openssl postfix ca-certificates", DEBIAN_FRONTEND="noninteractive")
@@ -264,18 +368,22 @@ def test_a_machine_without_nginx(center):
     center.kms.shell(f"kmsctl server add {mail.name} --group web")
     center.hand_over(mail)
     command = code_block("services.md", "--server-file").strip().replace("mail1", mail.name)
-    set_lines(mail, as_json(mail, command.replace("mail.example.com", WWW)))
-    mail.shell("systemctl restart postfix; kmsctl nginx sync")
+    command = command.replace("mail.example.com", WWW)
+    steps = (
+        give_credential(center, mail, mail.shell(f"! {command}"), command) if center.cluster else as_json(mail, command)
+    )
+    set_lines(mail, steps)
+    mail.shell(code_block("services.md", "systemctl restart postfix"))
     # The renewer does not wait for this machine to answer a challenge.
     center.run_timers()
     center.kms.shell(f"kmsctl site renew {WWW}")
     center.run_timers()
-    assert served(mail, "postfix") == served(center.web, "postfix")
+    assert served(mail, ("postfix", WWW, 25, "smtp")) == served(center.web, ENDPOINTS[0])
     status = mail.shell("kmsctl status; kmsctl doctor")
     assert "postfix" in status and "NGINX" not in status.partition("doctor")[0], status
     assert mail.name in center.kms.shell(f"! kmsctl site remove {WWW} --yes")
     assert "appears to use" in mail.shell("! kmsctl service remove postfix")
     mail.shell("postconf -X smtpd_tls_cert_file smtpd_tls_key_file import_environment")
-    removal = quoted_advice(mail.shell("kmsctl service remove postfix"), "kmsctl server remove")
+    removal = quoted_advice(mail.shell(inline_code("services.md", "kmsctl service remove")), "kmsctl server remove")
     mail.shell("! test -e /etc/kms-pkcs11/services && ! systemctl is-enabled kms-nginx-sync.timer")
     center.kms.shell(f"{removal} {mail.name} --yes")

@@ -1,6 +1,7 @@
 """A program that a released kmsctl moved to the KMS goes on following its site."""
 
 import json
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from recorded_fleet import as_renewer, recorded_ca
@@ -29,13 +30,16 @@ def server(sample, upgraded, nginx_module, tmp_path):
 def test_a_service_is_kept_renewed_and_removed(server, sample):
     web, port = server
     with running_haproxy(web, port):
-        before = web.snapshot()
-        assert web("sync") == ""
-        # The first run adds the listeners to the service's record, and changes nothing else.
+        (credential,) = web.settings.parent.glob("services/haproxy/api-key-*")
+        assert credential.read_text() == web.settings.with_name("api-key").read_text()
+        with ThreadPoolExecutor() as pool:
+            sync = pool.submit(web, "sync")
+            while not sync.done():
+                web.served(SITE, port)
+        assert "haproxy now serves" in sync.result()
+        assert credential.read_text() != web.settings.with_name("api-key").read_text()
+        assert credential.stat().st_mode & 0o777 == 0o400
         after = web.snapshot()
-        (record,) = [path for path in before | after if before.get(path) != after.get(path)]
-        old, new = (json.loads(files[record][2]) for files in (before, after))
-        assert new.pop("listeners") and new == old
         assert web("sync") == "" and web.snapshot() == after
         assert service_states(web) == ["ok"] and web.uses_kms(SITE, port)
         old = web.served(SITE, port)

@@ -28,8 +28,9 @@ def network(machine: Operator):
 class DataCenter(ExitStack):
     """Every name resolves to the balancer, on kmsd's machine. `packages` is a folder with an index."""
 
-    def __init__(self, folder: Path, packages: Path):
+    def __init__(self, folder: Path, packages: Path, web_suite: str = "bookworm"):
         super().__init__()
+        self.web_suite = web_suite
         self.folder, self.packages, self.servers = folder, packages, {}
         self.cluster = None
 
@@ -60,7 +61,9 @@ class DataCenter(ExitStack):
 
     def _boot(self, name: str, joins_network: bool = False) -> Operator:
         folder = self.folder / (name + "-new" * joins_network)
-        machine = self.enter_context(bare_server("bookworm", folder, joins_network))
+        machine = self.enter_context(
+            bare_server("bookworm" if name == "kms" else self.web_suite, folder, joins_network)
+        )
         machine.name = name
         put_packages(machine, self.packages)
         machine.machine.write("/etc/hosts", f"127.0.0.1 localhost {name}\n{KMS_ADDRESS} kms.example.com\n")
