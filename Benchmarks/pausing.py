@@ -14,7 +14,7 @@ global
     nbthread 1
     maxconn 2000
     insecure-fork-wanted
-    ssl-mode-async
+    {mode}
 defaults
     mode http
     timeout client 60s
@@ -40,9 +40,11 @@ CONFIG proxy.config.ssl.server.private_key.path STRING /
 """
 
 
-def haproxy(directory: Path, file: Path, port: int, environment: dict[str, str] | None = None) -> nginx.Server:
+def haproxy(
+    directory: Path, file: Path, port: int, environment: dict[str, str] | None = None, pauses: bool = True
+) -> nginx.Server:
     configuration = directory / "haproxy.cfg"
-    configuration.write_text(HAPROXY.format(port=port, file=file))
+    configuration.write_text(HAPROXY.format(port=port, file=file, mode="ssl-mode-async" if pauses else ""))
     return nginx.Server(["haproxy", "-db", "-f", configuration], directory, port, None, environment)
 
 

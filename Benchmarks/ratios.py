@@ -60,7 +60,9 @@ RATIOS = [
     Ratio("NGINX, P-256: OpenBao at 50 ms ÷ key file", KeyInKMS(P256, 50, openbao=True), KeyFile(P256), at_least(0.6)),
     Ratio("NGINX, P-256: kmsd ÷ SoftHSM", KeyInKMS(P256), SoftHSM(P256)),
     Ratio("HAProxy, P-256: service with kmsd ÷ key file", HAProxyService(), HAProxyKeyFile()),
-    Ratio("HAProxy, P-256: service with kmsd at 50 ms ÷ key file", HAProxyService(P256, 50), HAProxyKeyFile()),
+    Ratio(
+        "HAProxy, P-256: ssl-mode-async at 50 ms ÷ key file", HAProxyService(P256, 50, pauses=True), HAProxyKeyFile()
+    ),
     Ratio("HTTP/3, P-256: kmsd at 50 ms ÷ kmsd at 0 ms", HTTP3(P256, 50), HTTP3(P256), at_least(0.9)),
     Ratio("Worker CPU, RSA-2048: kmsd ÷ key file", KeyInKMS(RSA), KeyFile(RSA), at_most(0.6), cpu=True),
     Ratio("Worker CPU, P-256: kmsd ÷ key file", KeyInKMS(P256), KeyFile(P256), at_most(1.25), cpu=True),
@@ -68,6 +70,7 @@ RATIOS = [
     Ratio("Signatures, RSA-2048: kmsd ÷ openssl speed", KmsdSigns(RSA), OpenSSLSpeed(RSA), at_least(0.8)),
     Ratio("Signatures, P-256: kmsd ÷ openssl speed", KmsdSigns(P256), OpenSSLSpeed(P256), at_least(0.18)),
     Ratio("Signatures, P-256: kmsd ÷ OpenBao", KmsdSigns(P256), OpenBaoSigns(P256), at_least(2.8)),
+    Ratio("Signatures, P-256: service's credential ÷ server's", KmsdSigns(P256, True), KmsdSigns(P256), at_least(0.95)),
     Ratio("KMS CPU, RSA-2048: kmsd ÷ openssl speed", KmsdSigns(RSA), OpenSSLSpeed(RSA), cpu=True),
     Ratio("KMS CPU, P-256: kmsd ÷ OpenBao", KmsdSigns(P256), OpenBaoSigns(P256), cpu=True),
     batches("KMS CPU, P-256 handshake: kmsd", KMSUnderNginx(), at_most(0.65)),

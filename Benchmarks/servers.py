@@ -9,6 +9,7 @@ import socket
 import ssl
 import subprocess
 import time
+import uuid
 from hashlib import sha256
 from pathlib import Path
 
@@ -134,8 +135,14 @@ class Kmsd(KmsdProcess):
         """Answers the key's id."""
         return self.app.json("POST", "/crypto/v1/keys", {"name": name, **fields})["kid"]
 
-    def sign_request(self, kid: str, message: bytes) -> bytes:
-        return http_request(self.port, "/crypto/v1/sign", self.app.headers, sign_body(kid, message))
+    def service(self, keys: list[str]) -> HTTPS:
+        """The session of a credential that is derived from the app's."""
+        scope = {"id": str(uuid.uuid4()), "service": "bench", "keys": keys}
+        key = self.app.json("POST", "/sys/v1/service_credentials", scope)["api_key"]
+        return self.session(base64.b64decode(key).decode())
+
+    def sign_request(self, kid: str, message: bytes, caller: HTTPS | None = None) -> bytes:
+        return http_request(self.port, "/crypto/v1/sign", (caller or self.app).headers, sign_body(kid, message))
 
     def module_request(self, kid: str) -> bytes:
         """What the module sends for a signature with an RSA key, to the byte."""

@@ -38,12 +38,14 @@ def checked_key(bed: Testbed, kind: str) -> str:
 @dataclass(frozen=True)
 class KmsdSigns:
     kind: str
+    as_service: bool = False
     # Several commits of the audit log fall into one turn.
     seconds = 0.3
 
     def start(self, bed: Testbed) -> LoadGenerator:
         kmsd = bed.kmsd.server
-        request = kmsd.sign_request(checked_key(bed, self.kind), MESSAGE)
+        kid = checked_key(bed, self.kind)
+        request = kmsd.sign_request(kid, MESSAGE, kmsd.service([self.kind]) if self.as_service else None)
         return LoadGenerator(load_command(bed, "load", kmsd, request, CONNECTIONS), bed, kmsd.pid)
 
 

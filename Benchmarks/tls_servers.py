@@ -61,11 +61,14 @@ class HAProxyKeyFile(TLSServer):
     def serve(self, bed: Testbed, directory: Path) -> nginx.Server:
         site = with_private_key(self.kind, "site", directory)
         (directory / "site.pem").write_text(site.certificate.read_text() + site.key.read_text())
-        return pausing.haproxy(directory, directory / "site.pem", free_port())
+        return pausing.haproxy(directory, directory / "site.pem", free_port(), pauses=False)
 
 
+@dataclass(frozen=True)
 class HAProxyService(TLSServer):
     """HAProxy with the files and variables of `kmsctl service add`."""
+
+    pauses: bool = False
 
     def serve(self, bed: Testbed, directory: Path) -> nginx.Server:
         key, port = f"{directory.name}-key", free_port()
@@ -73,9 +76,8 @@ class HAProxyService(TLSServer):
         token = bed.kmsd.at_distance(self.latency, bed)
         steps = pausing.add_service(directory, token, key, site, port)
         variables = dict(variable.split("=", 1) for variable in steps["variables"])
-        return pausing.haproxy(
-            directory, steps["certificate_file"], port, variables | {"KMS_PKCS11_MODULE": str(token.module)}
-        )
+        variables["KMS_PKCS11_MODULE"] = str(token.module)
+        return pausing.haproxy(directory, steps["certificate_file"], port, variables, self.pauses)
 
 
 class SoftHSM(TLSServer):

@@ -73,7 +73,7 @@ extension ProgramServer {
         .map { .ok(.restart, of: $0.site.title, "its files are in place") }
     }
 
-    package var keyFileFindings: [Finding] {
+    package var accessFindings: [Finding] {
         guard let service = services.first, let settings = try? programs.settings.get() else { return [] }
         return ProgramFiles(service, settings, state).sharingFindings
     }

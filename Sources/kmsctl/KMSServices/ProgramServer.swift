@@ -73,10 +73,7 @@ package final class ProgramServer: Server {
     }
 
     package func target(of site: InstalledSite) -> any DeploymentTarget {
-        let service = site.service ?? services[0]
-        return ProgramTarget(
-            server: self, service: service, programControl: control(of: service),
-            listeners: run.listeners[service.stem] ?? service.listeners.prefix(1).map(\.self))
+        ProgramTarget(server: self, control: control(of: site.service ?? services[0]))
     }
 
     package func listeners(of site: InstalledSite, with chain: CertificateChain) -> [SiteListener] {

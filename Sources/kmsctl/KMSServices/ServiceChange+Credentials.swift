@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import FortanixAPI
 import KMSAdmin
 import KMSServing
 import KMSSupport
@@ -19,7 +20,8 @@ extension ServiceChange {
             let view = observer.slot(labeled: slot.label)
             var own = try files[slot.label].map { try OwnCredential(of: slot, file: $0) }
             if own == nil, PrivateFile.exists(stored) { own = try OwnCredential(of: slot, in: service.folder) }
-            guard try own != nil || (view?.kms() as? AdminClient)?.isKmsd() != true else { continue }
+            let fits = !ServiceScope(id: "", service: service.program, keys: keys).isTooLarge
+            if own == nil, fits, try (view?.kms() as? AdminClient)?.isKmsd() == true { continue }
             let further = try ProgramCredentials.furtherKeys(besides: Set(keys), view, among: machine.installations, slot)
             let advice = slot.advice(for: service, keys: keys, besides: further)
             guard let own else {

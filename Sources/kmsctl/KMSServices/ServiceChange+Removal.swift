@@ -74,6 +74,9 @@ extension ServiceChange {
         if state.credentials.values.contains(where: { $0.source == .own }) {
             Output.note("revoke the credential of \(program) in the KMS")
         }
+        if state.credentials.values.contains(where: { $0.source.isShared && $0.content != nil }) {
+            Output.note("\(program) has had this server's credential. If you no longer trust it, replace that")
+        }
         do {
             try ProgramCredentials.end(&state, Observer(machine))
         } catch let failure as CommandFailure where failure.code != .unauthenticated {

@@ -6,6 +6,7 @@ import re
 from pathlib import Path
 
 import pytest
+from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from haproxy_service import HAProxy, kmsctl, state
 from own_backend import backend  # noqa: F401
 
@@ -87,6 +88,10 @@ def test_kmsd_derives_and_ends_the_credential(web, haproxy):
     run("sh", "-c", haproxy.reload)
     wait_until(lambda: "now serves" in web("sync"), "the second site's move")
     assert usable_keys(web, steps) == {KEY, "other-example-com"}
+    for name in (HOST, OTHER):
+        key = load_pem_private_key((web.root / f"{name}.key").read_bytes(), None)
+        web.kms.run_kmsctl("cert", "import", "--site", name, "--file", web.pair("next", name, key)[1], "--replace")
+    assert len(re.findall("haproxy@.*: certificate deployed", web("sync"))) == 2
     assert "(service haproxy)" in output_of(web.kms.run_kmsctl("audit", "--object", "other-example-com"))
     (credential,) = Path(steps["certificate_file"]).parent.glob("api-key-*")
 

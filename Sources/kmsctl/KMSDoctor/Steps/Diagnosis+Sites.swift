@@ -56,7 +56,7 @@ extension Diagnosis {
         }
         report(statuses.filter { isInUse || $0.state != .nginxStopped })
         judge { $0 = survey.probeServers(isThorough: true) }
-        show(survey.keyFileFindings)
+        show(survey.accessFindings)
         // After a failed step, these would only show its effect.
         if isInUse, failure == nil, isRequested || geteuid() == 0 {
             show(survey.testStarts())

@@ -30,7 +30,7 @@ extension NginxServer {
         return facts.findings(at: now)
     }
 
-    package var keyFileFindings: [Finding] {
+    package var accessFindings: [Finding] {
         let files = installations.flatMap { $0.entry?.edits ?? [] }.compactMap(AdoptedKeyFile.init)
         let remedy = "Run `kmsctl nginx delete-key-files\(nginx.option)`."
         return files.flatMap(\.keyPaths).unique.map {

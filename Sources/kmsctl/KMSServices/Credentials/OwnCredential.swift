@@ -106,7 +106,7 @@ extension SharedSettings.Slot {
                 ]
             default:
                 [
-                    "With kmsd, upgrade it. With DSM, move \(names) into a GROUP that only this server's and the renewer's apps have, and run:",
+                    "kmsd derives one from version 0.7.0 on, for up to about 200 sites. Otherwise move \(names) into a GROUP of their own, give that to this server and the renewer, and run:",
                     "`kmsctl app create \(name) --group GROUP=SIGN`", "`kmsctl app show-key \(name) --output \(file)`",
                 ]
             }

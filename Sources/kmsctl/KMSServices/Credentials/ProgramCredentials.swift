@@ -171,6 +171,6 @@ struct ProgramCredentials {
 }
 
 extension ProgramState.Credential.Source {
-    fileprivate var isShared: Bool { if case .shared = self { true } else { false } }
+    var isShared: Bool { if case .shared = self { true } else { false } }
     fileprivate var isDerived: Bool { if case .derived = self { true } else { false } }
 }

@@ -28,7 +28,7 @@ package struct SharedSettings {
             let page = settings.hasFortanixAPI ? "\"Replace an API key\" in nginx.md" : "the manual of your KMS"
             return CommandFailure(
                 .input,
-                "the user \(service.user) and its group could read this server's credential (\(settings.credentialFile ?? ModuleSettings.path))",
+                "the user \(service.user) could read this server's credential (\(settings.credentialFile ?? ModuleSettings.path))",
                 remedy: "Replace that credential: see \(page).")
         }
     }

@@ -7,21 +7,20 @@ import KMSSupport
 /// A program has no test, and shows a reload only in its handshakes.
 struct ProgramTarget: DeploymentTarget {
     let server: ProgramServer
-    let service: Service?
-    let programControl: any ProgramControl
-    /// Those at which a new chain must arrive.
-    let listeners: [ServiceListener]
+    let control: any ServerControl
 
-    var control: any ServerControl { programControl }
-
+    /// One reload serves all of a program's sites, so the file selects the service.
     func check(_ chain: CertificateChain, in file: String) -> any ServedCheck {
-        Check(chain: chain, file: file, target: self)
+        let service = server.services.first { Path.target(of: $0.file) == Path.target(of: file) } ?? server.services[0]
+        return Check(chain: chain, file: file, server: server, service: service)
     }
 
     private struct Check: ServedCheck {
         let chain: CertificateChain
         let file: String
-        let target: ProgramTarget
+        let server: ProgramServer
+        let service: Service
+        private var control: any ProgramControl { server.control(of: service) }
         var configured: [Predecessor] { [] }
         var endangered: [Predecessor] { [] }
 
@@ -31,13 +30,11 @@ struct ProgramTarget: DeploymentTarget {
 
         func after(_ reload: Reload) -> Served {
             let checks = settled(by: reload.deadline)
-            guard let service = target.service, target.server.restartUnits(of: service, behind: checks) else {
-                return Self.result(of: checks)
-            }
+            guard server.restartUnits(of: service, behind: checks) else { return Self.result(of: checks) }
             return Self.result(of: settled(by: graceTime))
         }
 
-        private var graceTime: Deadline { Deadline(milliseconds: min(target.programControl.startSeconds, 10) * 1_000) }
+        private var graceTime: Deadline { Deadline(milliseconds: min(control.startSeconds, 10) * 1_000) }
 
         private static func result(of checks: [ListenerCheck]) -> Served {
             guard !checks.isEmpty else { return .unknown("none of its listeners is running") }
@@ -45,22 +42,22 @@ struct ProgramTarget: DeploymentTarget {
         }
 
         private func handshakes() -> [ListenerCheck] {
-            target.listeners.map { ListenerCheck($0, for: chain, target.programControl) }
-                .filter { check in target.service.map { check.isOtherDefault(than: chain, of: $0) } != true }
+            (server.run.listeners[service.stem] ?? service.listeners).map { ListenerCheck($0, for: chain, control) }
+                .filter { !$0.isOtherDefault(than: chain, of: service) }
         }
 
         /// Waits for the chain at each listener. The time does not count while the program starts.
         private func settled(by deadline: Deadline) -> [ListenerCheck] {
-            let start = Deadline(milliseconds: target.programControl.startSeconds * 1_000)
+            let start = Deadline(milliseconds: control.startSeconds * 1_000)
             var deadline = deadline
             while true {
                 let checks = handshakes()
                 if checks.allSatisfy(\.hasChain) { return checks }
-                if checks.contains(where: \.isStopped), !start.isOver, target.service?.unit.map(Systemd.hasEnded) != true {
+                if checks.contains(where: \.isStopped), !start.isOver, service.unit.map(Systemd.hasEnded) != true {
                     deadline = graceTime
                 }
                 guard !deadline.isOver else { return checks }
-                target.server.programs.turns.waiting { Gate.pause(milliseconds: 300) }
+                server.programs.turns.waiting { Gate.pause(milliseconds: 300) }
             }
         }
     }

@@ -52,8 +52,8 @@ package protocol Server: AnyObject {
     func findings(about statuses: [SiteStatus], by observer: Observer, isThorough: Bool) -> [Finding]
     /// What would keep it from logging in to this slot again.
     func findings(about slot: Configuration.Slot, at now: Int64) -> [Finding]
-    /// The files that still have a site's key.
-    var keyFileFindings: [Finding] { get }
+    /// Who besides the KMS has a site's key, or can use more keys than its own.
+    var accessFindings: [Finding] { get }
     /// Adds what doctor tests in its own way: the loaded settings, and the next renewals.
     func probeUpkeep(of statuses: [SiteStatus], by observer: Observer, isThorough: Bool, into facts: inout MachineFacts)
     /// Tests whether it would start again, unless `last` still holds. Returns nil if it has no such test.
@@ -74,7 +74,7 @@ extension Server {
     package var connection: ModuleSettings.Record? { nil }
     package var followsOthers: Bool { false }
     package var followsGroup: Bool { false }
-    package var keyFileFindings: [Finding] { [] }
+    package var accessFindings: [Finding] { [] }
     package func findings(about statuses: [SiteStatus], by observer: Observer, isThorough: Bool) -> [Finding] { [] }
     package func findings(about slot: Configuration.Slot, at now: Int64) -> [Finding] { [] }
     package func probeUpkeep(

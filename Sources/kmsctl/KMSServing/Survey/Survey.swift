@@ -156,7 +156,7 @@ package struct Survey {
         return found
     }
 
-    package var keyFileFindings: [Finding] { servers.flatMap(\.keyFileFindings) }
+    package var accessFindings: [Finding] { servers.flatMap(\.accessFindings) }
 
     /// The units that a reboot must start.
     package var units: [String] { servers.compactMap(\.unit).map { $0 + ".service" } }

@@ -40,7 +40,7 @@ struct SyncReporter {
         let ofMachine = record.judge(facts, isThorough: isThorough, at: now)
         // The table shows a site's warnings in its own way.
         let failures = survey.distinctSites.flatMap(\.findings).filter { $0.level == .failure }
-        let findings = survey.unreadableFindings + failures + ofMachine + survey.keyFileFindings
+        let findings = survey.unreadableFindings + failures + ofMachine + survey.accessFindings
         let doubts = survey.doubts
         for slot in slots where slot.takesReports {
             guard var report = report(for: slot, survey.statuses) else { continue }

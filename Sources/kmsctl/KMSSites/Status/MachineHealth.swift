@@ -71,7 +71,7 @@ package struct MachineHealth {
         if let run = machine.state.run { facts.add(run) }
         lastRuns[SyncTimer.name] = machine.isDefault ? machine.state.run?.time : .max
         views.partialKMS += web.kmsFindings()
-        views.direct += web.keyFileFindings
+        views.direct += web.accessFindings
         let unchecked = web.unreadable.map {
             Finding.pending(.serving, "the sites of \($0.name.text) could not be checked")
         }

@@ -117,7 +117,7 @@ struct ServiceCommand: ParsableCommand {
                 var table = Table("PROGRAM", "SITE", "ADDRESS", "KEY", "EXPIRES", "STATE")
                 for (row, status) in zip(rows, statuses) {
                     table.add(
-                        row.service, row.names.first, status.site.service?.addresses.joined(separator: ","), row.key,
+                        row.service, row.names.first, status.site.service.map(Self.addresses), row.key,
                         row.not_after.map { String($0.prefix { $0 != "T" }) }, row.state)
                 }
                 return table.text(empty: "This machine has no service.") + SiteProblem.all(in: statuses).text
@@ -126,6 +126,12 @@ struct ServiceCommand: ParsableCommand {
             if let problem = statuses.first(where: { $0.severity == .failure })?.problem {
                 throw ExitCode(problem.code.exit.command.status)
             }
+        }
+
+        /// `service add` prints all of them.
+        private static func addresses(of service: Service) -> String {
+            let others = service.addresses.count - 1
+            return service.probe.address.text + (others > 0 ? " and \(others) more" : "")
         }
     }
 

@@ -201,7 +201,7 @@ def give_credential(center, machine, advice: str, command: str):
 
 
 def as_json(machine, command: str):
-    machine.shell(f"{command} --json >result.json")
+    machine.shell(f"{command} --json >result.json || {{ cat result.json; false; }}")
     return json.loads(machine.machine.read("/root/result.json"))
 
 
@@ -320,7 +320,7 @@ def test_a_stopped_service_is_mailed(center):
     center.web.shell(code_block("services.md", "service pause") + "\nkmsctl nginx sync")
     assert "accepts no connection" not in center.kms.shell("kmsctl status || :")
     center.web.shell("systemctl start dovecot; kmsctl nginx sync")
-    center.web.shell("systemctl stop postgresql@*-second")
+    center.web.shell("systemctl stop postgresql@*-second.service")
     assert "accepts no connection at 127.0.0.1:5433" in center.web.shell("! kmsctl service list")
     center.web.shell("systemctl restart postgresql")
     wait_for_the_programs(center.web)
@@ -356,7 +356,8 @@ def test_another_program(center):
         give_credential(center, web, web.shell(f"! {command}"), command) if center.cluster else as_json(web, command)
     )
     web.machine.write("/etc/stunnel/db.conf", lines.format(steps["certificate_file"], steps["key_file"]))
-    assert "stunnel now serves" in web.shell("\n".join(steps["commands"]))
+    web.shell("\n".join(steps["commands"]))
+    assert re.search(r"stunnel .*:6443 .* ok", web.shell("kmsctl service list"))
     assert served(web, ("stunnel", DB, 6443, "")) == served(web, ENDPOINTS[1])
     web.shell("systemctl stop stunnel@db; rm /etc/stunnel/db.conf; kmsctl service remove stunnel")
 
