@@ -82,10 +82,10 @@ struct ServiceListenerTests {
         for port in program.ports.keys { program.ports[port]?.followsReloads = false }
         try renew()
         #expect(try web.sync()?.failure?.message.contains("rolled back") == true && program.restarts == 0)
-        let reloads = program.reloads
-        #expect(try web.sync()?.failure?.remedy?.contains("Sync tries again after") == true && program.reloads == reloads)
+        let reloads = program.allReloads
+        #expect(try web.sync()?.failure?.remedy?.contains("Sync tries again after") == true && program.allReloads == reloads)
         web.clock.advance(seconds: 901)
-        #expect(try web.sync()?.failure != nil && program.reloads > reloads)
+        #expect(try web.sync()?.failure != nil && program.allReloads > reloads)
         for port in program.ports.keys { program.ports[port]?.followsReloads = true }
         web.clock.advance(seconds: 901)
         #expect(try web.sync()?.failure != nil)
@@ -105,21 +105,21 @@ struct ServiceListenerTests {
     @Test func syncWaitsForASlowStart() throws {
         let program = try program(ports: [2])
         (program.startDelay, program.startSeconds) = (5, 60)
-        let reloads = program.reloads
+        let reloads = program.allReloads
         try renew()
-        #expect(try web.sync()?.failure == nil && program.reloads == reloads + 1)
+        #expect(try web.sync()?.failure == nil && program.allReloads == reloads + 1)
     }
 
     @Test func aPausedProgramGetsItsFilesAndRaisesNoAlarm() throws {
         let program = try program()
-        let (ports, reloads) = (program.ports, program.reloads)
+        let (ports, reloads) = (program.ports, program.allReloads)
         try pause()
         #expect(try web.sync()?.status.state == .ok)
         program.ports = [:]
         try renew()
         program.credential = "second"
         let outcome = try #require(try web.sync())
-        #expect(outcome.failure == nil && outcome.status.state == .servicePaused && program.reloads == reloads)
+        #expect(outcome.failure == nil && outcome.status.state == .servicePaused && program.allReloads == reloads)
         #expect(outcome.status.observation.installed?.der == web.kms.stored?.der)
         program.ports = ports
         program.restart(unit: "postfix")

@@ -24,7 +24,9 @@ final class SimulatedProgram: ProgramControl {
     var ports: [UInt16: Port]
     var loaded: CertificateChain? { ports[2]?.loaded }
     private(set) var loadedCredential = "first"
+    /// Those of the present command.
     private(set) var reloads = 0
+    private(set) var allReloads = 0
     private(set) var restarts = 0
     /// The machine's credential.
     var credential = "first"
@@ -58,6 +60,7 @@ final class SimulatedProgram: ProgramControl {
     }
 
     var access: ProgramAccess {
+        reloads = 0
         var access = ProgramAccess()
         access.control = { _, _ in self }
         access.settings = { [self] in
@@ -107,6 +110,7 @@ final class SimulatedProgram: ProgramControl {
         defer { web.onCall() }
         guard !failsReloads, !web.rejectsReloads else { throw Subprocess.Failure(reason: "exited with status 1") }
         reloads += 1
+        allReloads += 1
         load(where: \.followsReloads)
         return Reload(hasNewWorkers: nil, deadline: Deadline(milliseconds: 0))
     }

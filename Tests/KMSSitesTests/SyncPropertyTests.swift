@@ -142,10 +142,10 @@ final class SyncPropertyTests {
             [server.files.filter { !$0.key.hasPrefix("pid") && !$0.key.hasPrefix("acme") }, server.program?.files]
         }
         let files = lastingFiles()
-        let counts = [server.orders, server.reloads, server.program?.reloads]
+        let counts = [server.orders, server.reloads, server.program?.allReloads]
         try #require(try server.syncAll().outcomes.map(\.status.state) == statuses.map(\.state), comment)
         try #require(
-            files == lastingFiles() && counts == [server.orders, server.reloads, server.program?.reloads], comment)
+            files == lastingFiles() && counts == [server.orders, server.reloads, server.program?.allReloads], comment)
         return outcomes.isEmpty ? "the site is gone" : outcomes.compactMap(\.failure).first?.message
     }
 

@@ -102,10 +102,10 @@ def test_each_row_names_its_program(visitor, other):
     server.report([site.entry(), *services])
     programs = ("NGINX", "dovecot", "postfix")
     visitor.go(f"fleet/site?key={site.key}", "mail.example.org")
-    expect(visitor.page.locator("tbody th")).to_contain_text([f"mail1: {program}" for program in programs])
+    expect(visitor.page.locator("tbody th")).to_contain_text([f"mail1{program}" for program in programs])
     visitor.inspect("fleet-programs")
     names(visitor.page).first.click()
-    expect(visitor.page.locator("tbody th")).to_contain_text([f"mail.example.org: {program}" for program in programs])
+    expect(visitor.page.locator("tbody th")).to_contain_text([f"mail.example.org{program}" for program in programs])
 
 
 def test_clones_have_a_row_each_and_lists_have_pages(visitor, other):

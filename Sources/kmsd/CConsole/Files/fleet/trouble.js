@@ -2,7 +2,7 @@
 // Displays the trouble that kmsd has found with sites and servers (KMSFleet/Troubles).
 import { h, put } from "../dom.js";
 import { badge, banner, name, onReturn } from "../parts.js";
-import { fleetTable, serverAddress } from "./reports.js";
+import { fleetTable, serverAddress, servings } from "./reports.js";
 
 /** @typedef {import("./reports.js").Fleet} Fleet */
 /** @typedef {import("./reports.js").Server} Server */
@@ -25,11 +25,23 @@ export const withCode = (sentence) => sentence.split("`").map((part, index) => (
  * @param {Trouble} trouble
  * @param {string} text
  * @param {import("../dom.js").Child} [action]
- * @param {Server[]} [servers]  those that have it
+ * @param {HTMLElement[]} [details]
  */
-const advice = (trouble, text, action, servers = []) => banner(h("span", {}, h("strong", {}, text), " ", ...withCode(trouble.remedy),
-  ...servers.slice(0, maxNamedServers).map((server) => h("small", { class: "remark" },
-    h("a", { href: serverAddress(server) }, name(server.name)), server.problem && ": ", server.problem && name(server.problem)))), action, severityOf(trouble));
+const advice = (trouble, text, action, details = []) =>
+  banner(h("span", {}, h("strong", {}, text), " ", ...withCode(trouble.remedy), ...details), action, severityOf(trouble));
+
+/**
+ * A link to the server, and the cause of its own problem or of its first failing site.
+ * @param {Server} server
+ */
+async function serverLine(server) {
+  let cause = server.problem;
+  if (!cause && server.sites.failing > 0) {
+    const failing = (await servings({ app_id: server.app_id, host: server.host })).find(({ standing }) => standing === "failing");
+    cause = failing && `${failing.site.name}: ${failing.site.cause ?? failing.site.state}`;
+  }
+  return h("small", { class: "culprit" }, h("a", { href: serverAddress(server) }, name(server.name)), cause && ": ", cause && name(cause));
+}
 
 /**
  * What to do about each trouble of one site or server.
@@ -65,11 +77,12 @@ export function watchFleet() {
   async function load() {
     try {
       const fleet = await fleetTable();
-      put(summary, ...findings(fleet).map(({ trouble, count, href }) => {
+      put(summary, ...await Promise.all(findings(fleet).map(async ({ trouble, count, href }) => {
         const text = `${number.format(count)} ${trouble.summary?.[count === 1 ? 0 : 1]}`;
-        const servers = fleet.servers.filter(({ troubles }) => troubles.includes(trouble));
-        return advice(trouble, text, h("a", { class: "button small", href, "aria-label": `Show: ${text}` }, "Show"), servers);
-      }));
+        const servers = fleet.servers.filter(({ troubles }) => troubles.includes(trouble)).slice(0, maxNamedServers);
+        const lines = await Promise.all(servers.map(serverLine));
+        return advice(trouble, text, h("a", { class: "button small", href, "aria-label": `Show: ${text}` }, "Show"), lines);
+      })));
       return fleet;
     } catch (error) {
       put(summary, h("p", { class: "problem" }, `Could not load the servers' reports: ${/** @type {Error} */ (error).message}`));

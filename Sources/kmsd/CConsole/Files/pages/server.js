@@ -21,7 +21,7 @@ export async function server(place) {
   const list = await servingList(place, { subject: "Site", items, sites, none: "It has reported no sites.", cell({ site }) {
     // A service's name ends with its program.
     const title = name((site.service ? site.name.replace(` (${site.service})`, "") : site.name) || site.key);
-    return h("div", {}, keys.has(site.key) ? h("a", { href: siteAddress(site.key) }, title) : title, ": ", name(site.service ?? "NGINX"));
+    return h("div", {}, keys.has(site.key) ? h("a", { href: siteAddress(site.key) }, title) : title, name(site.service ?? "NGINX"));
   } });
   return view(back, heading(name(server.name), serverStatus(server)), adviceFor(server),
     panel("Details", facts([

@@ -18,8 +18,7 @@ export async function site(place) {
   const machines = new Map(servers.map((server) => [JSON.stringify([server.name, server.host]), server]));
   const list = await servingList(place, { subject: "Server", items, sites, none: "No server has reported this site.", cell({ server, host, site: { service } }) {
     const machine = machines.get(JSON.stringify([server, host]));
-    return h("div", {}, machine ? h("a", { href: serverAddress(machine) }, name(server)) : name(server),
-      ": ", name(service ?? "NGINX"), remark(host));
+    return h("div", {}, machine ? h("a", { href: serverAddress(machine) }, name(server)) : name(server), name(service ?? "NGINX"), remark(host));
   } });
   return view(back, heading(name(siteTitle(site)), siteStatus(site)), adviceFor(site),
     panel("Details", facts([
