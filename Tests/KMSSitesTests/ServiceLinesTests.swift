@@ -114,6 +114,13 @@ struct ServiceLinesTests {
         #expect(result[4...6].map { $0.contains("OPENSSL_CONF = '") } == [true, true, false])
     }
 
+    @Test func aWatchedClusterWithTheDefaultFilesGetsLines() throws {
+        let result = try changed(
+            "postgresql",
+            ["a/postgresql.conf": "ssl_cert_file = 'DIR/www.pem'", "b/postgresql.conf": "port = 2", "b/environment": ""], roots: 2)
+        #expect(result[1].hasSuffix("ssl_key_file = 'NEW.key'") && result[2].contains("OPENSSL_CONF"))
+    }
+
     @Test func postfixGetsAnOverrideInMasterCF() throws {
         let result = try changed(
             "postfix",

@@ -139,6 +139,56 @@ struct ServiceListenerTests {
         #expect(try web.status()?.state == .serviceStopped)
     }
 
+    @Test func aPauseEndsWithANewRunOrAfterADay() throws {
+        for passesTime in [false, true] {
+            let program = try web.program ?? SimulatedProgram(on: web)
+            program.ports = [2: .init(loaded: web.loaded)]
+            #expect(try web.sync()?.status.state == .ok)
+            _ = try ServiceChange(web.machine(), ConnectionOptions.parse([])).pause(program: "mail", true)
+            _ = try web.sync()
+            if passesTime { web.clock.advance(days: 1) } else { program.process -= 1 }
+            _ = try web.sync()
+            program.ports = [:]
+            #expect(try web.sync()?.status.state == .serviceStopped)
+        }
+    }
+
+    @Test func aBackOffEndsWhenTheClockStepsBack() throws {
+        let program = try program(ports: [2])
+        program.ports[2]?.followsReloads = false
+        try renew()
+        web.clock.advance(seconds: 600)
+        #expect(try web.sync()?.failure != nil)
+        program.ports[2]?.followsReloads = true
+        web.clock.advance(seconds: -300)
+        #expect(try web.sync()?.failure == nil)
+    }
+
+    private func configure(_ text: String, in file: String) throws {
+        let path = web.system.path + file
+        try PrivateFile.makeFolder(of: path)
+        try text.write(toFile: path, atomically: true, encoding: .utf8)
+    }
+
+    @Test func aConfigurationThatNoHandshakeShowsIsJudgedToo() throws {
+        let program = try SimulatedProgram(on: web, named: "dovecot", unit: "dovecot")
+        let (folder, file) = (program.folder, "/etc/dovecot/dovecot.conf")
+        let files = "ssl_cert = <\(folder)/www.pem\nssl_key = <\(folder)/www.key\n"
+        let variables = "import_environment = OPENSSL_CONF=\(folder)/openssl.cnf KMS_PKCS11_CONF=\(folder)/kms-pkcs11.conf\n"
+        try configure(String(decoding: try #require(web.loaded).pem(), as: UTF8.self), in: "/old.crt")
+        for (text, state, words) in [
+            (files + variables, FindingKind.ok, ""), (files, .reverted, "no longer passes"),
+            (files + variables + "local 10.0.0.1 {\nssl_cert = <\(web.system.path)/old.crt\n}", .servicePending, "line 5 of"),
+            (files.replacing("www.key", with: "deleted.key") + variables, .reverted, "line 2 of"),
+        ] {
+            try configure(text, in: file)
+            let status = try #require(try web.sync()?.status)
+            #expect(status.state == state && (words.isEmpty || status.problem?.message.contains(words) == true), "\(text)")
+        }
+    }
+
+    
+
     @Test func onlyTheUserReadsTheCredentialAndEverybodyTheProvidersSettings() throws {
         let program = try program()
         func mode(_ prefix: String) throws -> Int? {
@@ -146,6 +196,26 @@ struct ServiceListenerTests {
             return try FileManager.default.attributesOfItem(atPath: "\(program.folder)/\(name)")[.posixPermissions] as? Int
         }
         #expect(try mode("api-key") == 0o400 && mode("openssl.cnf") == 0o644)
+    }
+
+    @Test func aCommentDoesNotCarryTheServersCredential() throws {
+        let program = try SimulatedProgram(on: web)
+        program.settings += "# was \(program.credential)\n"
+        #expect(try web.sync()?.failure != nil && program.files["kms-pkcs11.conf"] == nil)
+    }
+
+    @Test func anotherClientsReceiptProvesNothing() throws {
+        guard let receipts = Receipts(for: web.system.path, waitingUntil: Deadline(milliseconds: 0)) else {
+            throw CancellationError()
+        }
+        let address = withUnsafeBytes(of: sa_family_t(AF_UNIX), Array.init) + [0] + Receipts.name(for: web.system.path).utf8
+        for byte in [UInt8(1), 2] {
+            let client = socket(AF_UNIX, CInt(SOCK_STREAM.rawValue), 0)
+            _ = address.withUnsafeBytes { connect(client, $0.baseAddress?.assumingMemoryBound(to: sockaddr.self), socklen_t($0.count)) }
+            #expect(write(client, [UInt8](repeating: byte, count: 16), 16) == 16 && close(client) == 0)
+            let isIncluded = receipts.include([UInt8](repeating: 2, count: 64))
+            #expect(isIncluded == (byte == 2))
+        }
     }
 
     @Test func noJobWaitsForAnother() {

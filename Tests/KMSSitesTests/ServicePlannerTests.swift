@@ -53,6 +53,14 @@ struct ServicePlannerTests {
         #expect(try plan().probe.startTLS == nil)
     }
 
+    @Test func anotherSiteIsNeitherDisplacedNorTakenForThisOne() throws {
+        let other = try MemoryKMS().versions[0].certificate(from: .now, names: ["other.example.com"], by: TestCA("CA"))
+        planner.handshake = { _, _ in [other] }
+        #expect(throws: CommandFailure.self) { try plan("postfix") }
+        #expect(try plan().isPending)
+        #expect(throws: CommandFailure.self) { try plan { $0.isGuess = true } }
+    }
+
     @Test func aNewListenerIsNotTested() throws {
         let service = try plan { ($0.address, $0.reloadCommand, $0.isNewListener) = ("9999", "false", true) }
         #expect(service.probe.address.text == "127.0.0.1:9999")

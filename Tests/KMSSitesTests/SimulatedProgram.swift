@@ -34,6 +34,8 @@ final class SimulatedProgram: ProgramControl {
     /// The `refusals` of each port after a reload.
     var startDelay = 0
     var startSeconds = 0
+    var settings = "api_key = \"file:/key\"\n"
+    var process = pid_t.max
     let hasHung = false
     let folder: String
     private let name: String
@@ -66,12 +68,12 @@ final class SimulatedProgram: ProgramControl {
         access.settings = { [self] in
             var slot = Configuration.Slot()
             (slot.label, slot.apiKey) = ("kms", Secret(credential))
-            return SharedSettings(text: "api_key = \"file:/key\"\n", in: "/", slots: [slot], provider: "/provider.so")
+            return SharedSettings(text: settings, in: "/", slots: [slot], provider: "/provider.so")
         }
         access.sockets = { [self] in
             ports.keys.sorted().map { port in
                 var socket = Listener(host: "127.0.0.1", port: port)
-                (socket.processIDs, socket.units) = ([.max], [name])
+                (socket.processIDs, socket.units) = ([process], [name])
                 return socket
             }
         }

@@ -13,6 +13,7 @@ extension ProgramServer {
         guard let service = site.service else { return }
         var facts = ServiceFacts(service: service)
         facts.lacksCredential = state.lacksCredential
+        facts.writeFailure = run.writeFailure
         defer { seen.server = facts }
         seen.original = newerChain(for: site, of: service, seen, observer)
         guard depth == .full, let chain = seen.installed else {
@@ -23,6 +24,10 @@ extension ProgramServer {
         seen.flaw = Replacement(of: nil, by: chain, rules: observer.host.rules).flaw
         facts.needsRestart = needsRestart(service)
         facts.isNamedInConfiguration = !programs.users.users(of: service.file).isEmpty
+        if !service.isPending, let namedFiles {
+            let plan = EditPlan(service, chain, namedFiles)
+            (facts.defect, facts.oldPlaces) = (plan.defect, plan.oldPlaces)
+        }
         do { try readFiles(of: service, into: &facts) } catch {
             seen.defect = seen.defect ?? .unusable(CommandFailure(error))
         }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import Glibc
 import KMSAdmin
 import KMSChains
 import KMSFleet
@@ -20,6 +21,8 @@ extension ProgramServer {
         /// The sites for which a restart has not helped before, and the units that this run has restarted.
         var sparedSites: Set<String> = []
         var restartedUnits: Set<String> = []
+        /// Why the program's shared files could not be written.
+        var writeFailure: CommandFailure?
     }
 
     private var reloads: Int { controls.values.reduce(0) { $0 + $1.reloads } }
@@ -34,7 +37,10 @@ extension ProgramServer {
                 sync.obstacles[service.name] = CommandFailure(error)
             }
         }
-        try writeSharedFiles(by: sync.observer)
+        do { try writeSharedFiles(by: sync.observer) } catch {
+            run.writeFailure = CommandFailure(error)
+            throw error
+        }
     }
 
     private func writeSharedFiles(by observer: Observer) throws {
@@ -135,6 +141,11 @@ extension ProgramServer {
         var chosen = units(lagging).intersection(units(checks.filter(\.hasChain)))
         if service.known?.reloadsEveryListener == false { chosen.formUnion(units(outdated)) }
         chosen.subtract(run.restartedUnits)
+        // An old certificate does less harm than a start that fails.
+        if !chosen.isEmpty, lagging.count == outdated.count, let file = untriedFile(of: service) {
+            Output.note("restart \(service.program) yourself, because \(file) has changed since its start")
+            return false
+        }
         for unit in chosen.sorted() {
             Output.note("restarting \(unit), because its reload has not reached \(Output.firstFew(lagging.map(\.address).unique))")
             run.restartedUnits.insert(unit)
@@ -143,6 +154,15 @@ extension ProgramServer {
             }
         }
         return !chosen.isEmpty
+    }
+
+    /// A configuration file that neither a start nor a reload has tried.
+    private func untriedFile(of service: Service) -> String? {
+        let processes = service.sockets(among: programs.sockets).flatMap(\.processIDs).map(String.init)
+        guard service.known?.reloadsEveryListener == false, let start = ProcessStatus.startTime(ofOldest: Set(processes))
+        else { return nil }
+        // The start time has a resolution of a clock tick.
+        return namedFiles?.configuration.lines.map(\.file).unique.first { FileAccess.status(of: $0).st_mtim.seconds > start + 0.02 }
     }
 
     // MARK: Backing off
@@ -207,7 +227,7 @@ extension ProgramServer {
             for address in facts.paused { isStopped[address] = true }
             if try record(facts, of: outcome) { changed.append(outcome) }
         }
-        state.updatePause(isStopped)
+        if !state.paused.isEmpty { state.updatePause(isStopped, run: services.first.flatMap(currentRun), now: run.now) }
         try saveState()
         try sync.observeAgain(changed, afterChangeOf: self)
         try reload.get()

@@ -23,6 +23,10 @@ package final class ProgramServer: Server {
         try services.first.map(control)?.certificates(at: probe, like: leaf) ?? []
     }
 
+    private(set) lazy var namedFiles: NamedFiles? = services.first.map {
+        NamedFiles(of: $0, among: programs.sockets, below: programs.searchRoot)
+    }
+
     init(_ program: String, _ services: [Service], _ state: ProgramState, among programs: Programs) {
         name = ServerName(program: program)
         self.programs = programs

@@ -62,6 +62,9 @@ struct ProgramState: Codable, Equatable {
     var attempts: [String: Attempt] = [:]
     /// The addresses that are stopped on purpose, and whether sync has seen each one stopped.
     var paused: [String: Bool] = [:]
+    /// The run that the pause was for, and when sync has first seen the pause.
+    var pausedRun: String?
+    var pauseStart: Int64?
 
     /// - Parameter root: the folder of all services.
     static func folder(beside root: String) -> String { Path.parent(of: root) + "/service-state" }
@@ -80,10 +83,10 @@ struct ProgramState: Codable, Equatable {
         return state
     }
 
-    /// The file ends with the program's last site.
+    /// The file ends with the program's last site and credential.
     func save(_ program: String, beside root: String) throws {
         let path = "\(Self.folder(beside: root))/\(program)"
-        guard !sites.isEmpty else {
+        guard !sites.isEmpty || !endings.isEmpty else {
             if try PrivateFile.remove(path) { rmdir(Path.parent(of: path)) }
             return
         }
@@ -105,12 +108,14 @@ struct ProgramState: Codable, Equatable {
         }
     }
 
-    /// A pause ends for an address that has come back, and for those that have stayed up when others stopped.
+    /// A pause ends at each address that runs, once the program has stopped somewhere or restarted, or after a day.
     ///
     /// - Parameter isStopped: by address.
-    mutating func updatePause(_ isStopped: [String: Bool]) {
+    mutating func updatePause(_ isStopped: [String: Bool], run: String?, now: Int64) {
         for (address, stopped) in isStopped where stopped && paused[address] != nil { paused[address] = true }
-        guard paused.values.contains(true) else { return }
+        let start = pauseStart ?? now
+        pauseStart = start
+        guard paused.values.contains(true) || run != pausedRun || !(0..<86_400).contains(now &- start) else { return }
         for (address, stopped) in isStopped where !stopped { paused[address] = nil }
     }
 }

@@ -25,7 +25,7 @@ package final class Programs {
     let root: String
     let turns: Turns
     private let instance: String?
-    private let searchRoot: String
+    let searchRoot: String
     let downloads: ChainDownloads = ChainDownloads()
     private(set) var all: [Service] = []
     /// The configuration files that name the services' certificates or keys.
@@ -77,6 +77,12 @@ package final class Programs {
         do {
             let state = try ProgramState.load(program, beside: root)
             let (services, lost) = try Self.read(program, below: root, expecting: state.sites)
+            guard !services.isEmpty || !lost.isEmpty || state.endings.isEmpty else {
+                let cause = CommandFailure(
+                    .input, "\(program) was removed, but its credential still signs",
+                    remedy: "Run `kmsctl service remove \(program)` again.")
+                return [.failure(UnreadableServer(ServerName(program: program), .credentialShared, cause))]
+            }
             let own = services.filter { $0.nginxConfiguration == instance }
             all += own
             let server: [Machine.Entry] = own.isEmpty ? [] : [.success(ProgramServer(program, own, state, among: self))]

@@ -35,6 +35,8 @@ package struct Service: Codable {
     /// Further paths of its file, which the operator has chosen.
     var certificateLink: String?
     var keyLink: String?
+    /// The files from which the program has read the site's key.
+    var formerKeyFiles: [String]?
 
     /// True until the KMS has been seen to sign at each listener.
     package internal(set) var isPending: Bool = true
@@ -50,7 +52,7 @@ package struct Service: Codable {
     private enum CodingKeys: String, CodingKey {
         case format, program, stem, key, slot, host, chainFile, nginxConfiguration, user, probe, reloadCommand, unit
         case watched, searched, searchedCertificate, excepted
-        case certificateLink, keyLink, isPending, wasNamed, outdatedRun
+        case certificateLink, keyLink, formerKeyFiles, isPending, wasNamed, outdatedRun
     }
 
     package var name: String { "\(program)@\(stem)" }

@@ -13,10 +13,10 @@ extension ServiceChange {
         let program = ServiceRequest(program: given).program
         guard ServiceScope.isValid(service: program) else { throw Self.noService(given) }
         let own = machine.installations.filter { $0.server.label == program }
-        let sites = try ProgramState.load(program, beside: root).sites
-        let lost = name == nil ? try Programs.read(program, below: root, expecting: sites).lost.map(\.file) : []
+        let state = try ProgramState.load(program, beside: root)
+        let lost = name == nil ? try Programs.read(program, below: root, expecting: state.sites).lost.map(\.file) : []
         let chosen = try own.named(name.map { [$0] } ?? [], what: "site of \(program)")
-        guard !chosen.isEmpty || !lost.isEmpty else {
+        guard !chosen.isEmpty || !lost.isEmpty || !state.endings.isEmpty else {
             throw machine.unreadable.first { $0.name.label == program }?.cause ?? Self.noService(given)
         }
         let services = chosen.compactMap(\.service)
@@ -37,7 +37,8 @@ extension ServiceChange {
             if machine.isDefault, SyncTimer.isEnabled() { try SyncTimer.disable() }
             Output.note("this machine no longer reports. As the administrator, run `kmsctl server remove` for it")
         }
-        return services.map(\.host) + lost.map(\.fileName.withoutExtension)
+        let removed = services.map(\.host) + lost.map(\.fileName.withoutExtension)
+        return removed.isEmpty ? ["any site"] : removed
     }
 
     private static func noService(_ name: String) -> CommandFailure {
@@ -59,7 +60,8 @@ extension ServiceChange {
         if isLast { try endCredentials(&state, of: program, isForced: isForced) }
         withdraw()
         // The states go first, because they would take a missing record for a loss.
-        state.sites = isLast ? [] : state.sites.subtracting(stems)
+        state.sites.subtract(stems)
+        if isLast { state = ProgramState(endings: state.endings) }
         try state.save(program, beside: root)
         machine.state.forget(files: files)
         try machine.state.save()
@@ -84,11 +86,12 @@ extension ServiceChange {
             guard isForced else {
                 throw CommandFailure(
                     failure.code, cause + "; nothing was changed",
-                    remedy: "Repeat the command when the KMS is back. Or add --force, and replace this server's API key.")
+                    remedy: "Repeat the command when the KMS is back. To remove its files now, add --force.")
             }
-            Output.note("warning: \(cause). It works until you replace this server's API key")
+            Output.note("warning: \(cause). Repeat this command when the KMS is back")
         } catch is CommandFailure {
             // It has ended with the server's.
+            state.endings = []
         }
     }
 
@@ -117,6 +120,8 @@ extension ServiceChange {
         let stopped = addresses.filter { server.programs.sockets.at($0).isEmpty }
         let chosen = stopped.isEmpty ? addresses : stopped
         server.state.paused = [:]
+        server.state.pausedRun = server.services.first.flatMap(server.currentRun)
+        server.state.pauseStart = nil
         for address in chosen where isPaused { server.state.paused[address.text] = !stopped.isEmpty }
         try server.saveState()
         return server.state.paused.keys.sorted()

@@ -140,6 +140,7 @@ package struct ServiceChange {
         (service.stem, service.key, service.slot) = (site.stem, site.key, site.slot)
         guard let old else { return service }
         (service.isPending, service.outdatedRun, service.wasNamed) = (old.isPending, old.outdatedRun, old.wasNamed)
+        service.formerKeyFiles = ((old.formerKeyFiles ?? []) + (service.formerKeyFiles ?? [])).unique
         service.watched = service.listeners.map { new in old.listeners.first { $0.probe == new.probe } ?? new }
         return service
     }
@@ -200,7 +201,7 @@ package struct ServiceChange {
             guard outcome?.status.observation.installed != nil, !(isNew && sync.failure != nil) else { throw failure }
             if !service.isPending { Output.note("warning: " + failure.sentence) }
         }
-        return outcome?.site.service ?? service
+        return try Service.read(service.recordFile, below: root).get()
     }
 
     

@@ -26,6 +26,10 @@ struct ServiceFacts: ServerFacts {
     var owesReload: Bool = false
     /// A path that the program's next start would miss, or could not read.
     var gap: String?
+    var writeFailure: CommandFailure?
+    /// See `EditPlan`.
+    var defect: String?
+    var oldPlaces: [String] = []
     /// Whether a file under /etc names the service's files. A quick check assumes that.
     var isNamedInConfiguration: Bool = true
 
@@ -82,6 +86,9 @@ struct ServiceFacts: ServerFacts {
         case .handshakeFailed where needsRestart && !service.isPending:
             return difference(
                 .handshakeFails, cause, "Restart \(program). It has earlier KMS settings, which a reload keeps.")
+        case .handshakeFailed where hasOldCredential || owesReload || gap != nil || writeFailure != nil:
+            let obstacle = writeFailure.map { "Sync cannot give it its files: \($0.sentence) " } ?? ""
+            return difference(.handshakeFails, cause, obstacle + rules.syncRemedy)
         case .handshakeFailed: return difference(.handshakeFails, cause, check)
         case _ where checks.contains(where: \.sendsOnlyLeaf):
             return difference(
@@ -142,11 +149,11 @@ struct ServiceFacts: ServerFacts {
                 .reverted, "no file under /etc names \(service.certificatePath) any more",
                 "Set the lines that `\(service.command)` prints, or run `kmsctl service remove \(program)`.")
         }
+        if let defect { return difference(.reverted, defect, "Set the lines that `\(service.command)` prints.") }
         if owesReload {
             return difference(
-                .credentialNotLoaded, "the reload of \(program) has failed, so it still has the earlier credential",
-                "Make its reload command work, or repeat `kmsctl service add` with another --reload-command. "
-                    + rules.syncRemedy)
+                .credentialNotLoaded, "\(program) has not reloaded, so it still has the earlier credential",
+                rules.syncRemedy + " If its reload command fails, repair it, or repeat `kmsctl service add` with another --reload-command.")
         }
         guard needsRestart, !service.isPending, !isStopped else { return nil }
         return ChangedSettings(file: ModuleSettings.path, mayHaveNewCredential: false).difference(
@@ -154,7 +161,12 @@ struct ServiceFacts: ServerFacts {
     }
 
     func process(_ rules: SiteRules) -> Difference? {
-        guard !paused.isEmpty else { return nil }
+        guard !paused.isEmpty else {
+            // No handshake reaches a Unix socket, or an instance that has never run.
+            guard let place = oldPlaces.first else { return nil }
+            let cause = "\(place) has the site's old files, which get no new certificate"
+            return (.servicePending, CommandFailure(.input, cause, remedy: service.linesRemedy))
+        }
         return (
             .servicePaused,
             CommandFailure(

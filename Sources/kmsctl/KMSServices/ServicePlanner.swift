@@ -22,6 +22,8 @@ package struct ServiceRequest: Equatable {
     package var chainFile: String?
     /// Whether the program cannot serve the site at the address before it has the files.
     package var isNewListener: Bool = false
+    /// Whether only a file's text suggests that the program serves the site.
+    package var isGuess: Bool = false
     package var exceptedAddresses: [String] = []
     /// Each is FILE or SLOT=FILE.
     package var credentialFiles: [String] = []
@@ -36,6 +38,9 @@ package final class ServicePlanner {
     private let searchRoot: String
     package lazy var listeners: [Listener] = Listener.all()
     package var handshake: (TLSProbe, Certificate) throws -> [Certificate] = { try $0.certificates(like: $1) }
+
+    /// By program.
+    private var namedFiles: [String: NamedFiles] = [:]
 
     package init(instance: String?, searchRoot: String) {
         self.instance = instance
@@ -66,6 +71,9 @@ package final class ServicePlanner {
                 remedy: "Install \(name), or specify with --user who loads its key.")
         }
         let (probe, served) = try probe(of: request, known, host: host, chain: chain)
+        guard !request.isGuess || served?.names.overlap(chain.names) == true else {
+            throw CommandFailure(.input, "it does not serve \(host)", remedy: "If it should, run `kmsctl service add` later.")
+        }
         try checkListener(at: probe, of: request, known, user: account)
         if name == "postfix", searchRoot.isEmpty { try Postfix.check(chain, host: host) }
         if let served, known?.selectsByName == false { try checkReplacement(of: served, by: chain, at: probe, name) }
@@ -85,6 +93,9 @@ package final class ServicePlanner {
                 .input, "kmsctl did not write \(service.dropIn ?? "")", remedy: "Delete it. kmsctl sets those variables.")
         }
         if let command = request.reloadCommand { try check(reload: command, runs: !request.isNewListener) }
+        let files = namedFiles[name] ?? NamedFiles(of: service, among: listeners, below: searchRoot)
+        namedFiles[name] = files
+        service.formerKeyFiles = EditPlan(service, chain, files).oldKeyFiles
         guard served != nil else { return service }
         let keys = [served?.publicKeyInfo].compactMap(\.self)
         return ListenerSearch(handshake).completing(service, for: chain, keys: keys, among: listeners, again: true)

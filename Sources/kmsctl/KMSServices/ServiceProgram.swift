@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import KMSAdmin
 import KMSServing
 import KMSSupport
 
@@ -33,8 +34,21 @@ package struct ServiceProgram {
 
     /// The program whose configuration has this file.
     package static func owning(_ file: String, below root: String) -> ServiceProgram? {
+        guard file.fileName != FileUsers.alteredSettings else { return postgresql }
         let prefix = root.isEmpty ? "" : root.realPath
-        return all.first { $0.aliases.contains { file.hasPrefix("\(prefix)/etc/\($0)/") } }
+        return all.first { $0.aliases.contains { file.hasPrefix("\(prefix)/etc/\($0)/") || file.hasPrefix("\(prefix)/etc/\($0)-") } }
+    }
+
+    package static func isAnyInstalled(below root: String) -> Bool {
+        all.flatMap(\.aliases).contains { PrivateFile.exists("\(root)/etc/\($0)") }
+    }
+
+    /// The key files that the programs name, or have named before their move. They can be anywhere.
+    package static func keyFiles(below root: String) -> [String] {
+        let folder = ModuleSettings.serviceFolder(below: root)
+        let named = NamedFiles(roots: all.flatMap(\.files).flatMap { Path.matching(root + $0) }, services: folder)
+        let services = Path.matching(folder + "/*/*.json").compactMap { try? Service.read($0, below: folder).get() }
+        return named.contents.values.filter { !$0.keys.isEmpty }.map(\.realPath) + services.flatMap { $0.formerKeyFiles ?? [] }
     }
 
     private static var haproxy: ServiceProgram {

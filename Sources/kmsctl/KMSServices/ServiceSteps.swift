@@ -37,8 +37,8 @@ package struct ServiceSteps: Encodable {
             .compactMap(\.self)
         // With these lines, a program without a credential would not start.
         guard !state.lacksCredential else { return }
-        let plan = EditPlan(
-            service, chain, ProgramConfiguration(roots: files ?? Self.configurationFiles(of: service)), hasOtherSites: !state.sites.isSubset(of: [service.stem]),
+        let named = files.map { NamedFiles(roots: $0, services: service.root) } ?? NamedFiles(of: service, among: Listener.all())
+        let plan = EditPlan(service, chain, named, hasOtherSites: !state.sites.isSubset(of: [service.stem]),
             acceptsRSAKeyExchange: chain.isRSA && service.listeners.contains { Self.acceptsRSAKeyExchange(at: $0.probe) })
         configuration = service.known?.edits(plan) ?? plan.unknownProgram
         if service.dropIn == nil, service.known?.keepsVariables != false {
@@ -46,6 +46,20 @@ package struct ServiceSteps: Encodable {
         }
         warnings = (plan.certificates.map(\.path) + plan.folderEntries).map { $0 + ".ocsp" }.filter(PrivateFile.exists).unique.map {
             "Warning: \(program) then staples \($0) no more, because that response is for one certificate."
+        }
+        if service.known == nil, service.dropIn != nil {
+            warnings.append("If \(program) clears its environment, pass it \(variables.joined(separator: " and ")).")
+        }
+    }
+
+    /// The steps of several sites, in which the changes that a program's sites share stand once.
+    package static func combined(_ all: [ServiceSteps]) -> [ServiceSteps] {
+        var seen: Set<ConfigurationEdit> = []
+        return all.map { steps in
+            var steps = steps
+            let own = steps.configuration.filter { seen.insert($0).inserted }
+            if !own.isEmpty { steps.configuration = own }
+            return steps
         }
     }
 
@@ -60,15 +74,7 @@ package struct ServiceSteps: Encodable {
         }
     }
 
-    /// The files of the program at the service's own address come first.
-    private static func configurationFiles(of service: Service) -> [String] {
-        guard let known = service.known else { return [] }
-        let all = Listener.all()
-        let running = (all.at(service.probe.address) + service.sockets(among: all)).flatMap {
-            ProgramConfiguration.files(of: $0.processIDs)
-        }
-        return service.unit == nil && !running.isEmpty ? running : running + known.files.flatMap(Path.matching)
-    }
+    
 
     /// It is assumed unless the listener refuses.
     private static func acceptsRSAKeyExchange(at listener: TLSProbe) -> Bool {

@@ -44,6 +44,10 @@ struct KeyFileDeletionTests {
         Case("mail.conf appears to use it. See `kmsctl help service add`. If the file is not used, add --allow-used") {
             try $0.write("key = " + $0.path("a.key"), to: "/etc/mail.conf")
         },
+        Case("postgresql.auto.conf appears to use it. See `kmsctl help service add`. If the file is not used, add --allow-used") {
+            try $0.write("data_directory = '\($0.path("/data"))'", to: "/etc/postgresql/15/main/postgresql.conf")
+            try $0.write("ssl_key_file = '\($0.path("a.key"))'", to: "/data/postgresql.auto.conf")
+        },
         Case("It has changed since the adoption. If nothing needs its content, add --allow-changed") {
             try $0.write(SimulatedOperator.newKey().pem().text, to: "a.key")
         },
@@ -85,6 +89,13 @@ struct KeyFileDeletionTests {
         #expect(try FileUsers.readersOfOutdatedFiles(nginx).isEmpty)
         try admin.rotate()
         #expect(try KeyCopies.ofServedKeys(nginx).isEmpty && FileUsers.readersOfOutdatedFiles(nginx).count == 1)
+    }
+
+    @Test func aCopyThatAProgramNamesIsFoundAnywhere() throws {
+        try admin.adopt()
+        try admin.write(admin.read("a.key"), to: "/srv/tls/a.key")
+        try admin.write("keyfile " + admin.path("/srv/tls/a.key"), to: "/etc/mosquitto/mosquitto.conf")
+        admin.expect(try admin.run(deletion()), has: "/srv/tls/a.key has one of these private keys too")
     }
 
     @Test func aFileIsKeptUntilABackupIsTested() throws {

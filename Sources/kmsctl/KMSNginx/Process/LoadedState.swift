@@ -3,6 +3,7 @@ import CommandSupport
 import Glibc
 import KMSAdmin
 import KMSClient
+import KMSServing
 import KMSSupport
 
 /// What a running NGINX has loaded, as far as no handshake shows it.

@@ -34,20 +34,11 @@ package struct NginxProcess {
     }
 
     /// When the oldest worker started, in seconds since 1970. NGINX had read its configuration by then.
-    var workersStartTime: Double? { startTime(ofOldest: workers) }
+    var workersStartTime: Double? { ProcessStatus.startTime(ofOldest: workers) }
     /// When the master process started, and read the module's settings.
-    var startTime: Double? { startTime(ofOldest: [String(pid)]) }
+    var startTime: Double? { ProcessStatus.startTime(ofOldest: [String(pid)]) }
 
-    private func startTime(ofOldest processes: Set<String>) -> Double? {
-        guard let ticks = processes.compactMap(ProcessStatus.startTicks).min() else {
-            return nil
-        }
-        var now = timespec()
-        var uptime = timespec()
-        clock_gettime(CLOCK_REALTIME, &now)
-        clock_gettime(CLOCK_BOOTTIME, &uptime)
-        return now.seconds - uptime.seconds + ticks / Double(sysconf(Int32(_SC_CLK_TCK)))
-    }
+    
 
     /// The libraries that it runs, but that were replaced or deleted since. Only its own user and root can tell.
     package var replacedLibraries: [String] {
@@ -75,8 +66,4 @@ package struct NginxProcess {
     private func read(_ process: String, _ name: String) -> [UInt8] {
         (try? GivenFile(path: "/proc/\(process)/\(name)").bytes) ?? []
     }
-}
-
-extension timespec {
-    package var seconds: Double { Double(tv_sec) + Double(tv_nsec) / 1e9 }
 }

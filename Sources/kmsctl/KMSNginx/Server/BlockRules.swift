@@ -23,7 +23,7 @@ struct BlockRules {
         case .listener: "Reload NGINX, and see its error log for a failed reload or a conflicting server name."
         case .lostKey where site.isJoined: " If a restore has lost the site, repeat `kmsctl site add` on the renewer."
         case .lostKey where site.isAdopted:
-            " If its key file still exists, `kmsctl nginx adopt` with a new server file or --api-key-file imports it again."
+            " If a restore has undone the replacement of a stolen key, run `kmsctl site rotate \((site.key ?? site.name).shellWord) --compromised --again` where the site is renewed. Otherwise, if its key file still exists, `kmsctl nginx adopt` with a new server file or --api-key-file imports it again."
         case .lostKey: nil
         case .ownRenewal: " If this is that server, run \(renewalAdoption)"
         case .otherName: " If the name is not this site's, or was dropped, correct server_name or ssl_certificate."

@@ -59,13 +59,14 @@ extension EditPlan {
     }
 
     var postgresql: [ConfigurationEdit] {
-        var clusters = mentions.map(\.line.root).unique
+        let ports = service.listeners.compactMap { $0.probe.address.port.map(String.init) }
+        let watched = configuration.lines.filter { $0.sets("port") && $0.words.contains(where: ports.contains) }
+        var clusters = (mentions.map(\.line) + watched).map(\.root).unique
+        if clusters.isEmpty { clusters = [configuration.roots.first ?? "/etc/postgresql/VERSION/main/postgresql.conf"] }
         var edits = replacements()
-        if clusters.isEmpty {
-            clusters = [configuration.roots.first ?? "/etc/postgresql/VERSION/main/postgresql.conf"]
-            edits = ["ssl = on", "ssl_cert_file = '\(certificate)'", "ssl_key_file = '\(key)'"].flatMap { line in
-                clusters.flatMap { setting(line, in: $0) }
-            }
+        // Without these lines, a cluster reads server.crt and server.key.
+        for root in clusters where !mentions.contains(where: { $0.line.root == root }) {
+            edits += ["ssl = on", "ssl_cert_file = '\(certificate)'", "ssl_key_file = '\(key)'"].flatMap { setting($0, in: root) }
         }
         let variables = service.variables.map { $0.replacing("=", with: " = '", maxReplacements: 1) + "'" }
         return edits + clusters.flatMap { root -> [ConfigurationEdit] in

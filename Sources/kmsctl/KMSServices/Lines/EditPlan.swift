@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
-import KMSAdmin
+
 import KMSChains
 import KMSServing
 import KMSSupport
@@ -20,10 +20,7 @@ struct EditPlan {
         let isKey: Bool
     }
 
-    private struct Content {
-        var chain: CertificateChain?
-        var keys: [[UInt8]] = []
-    }
+    
 
     let service: Service
     let chain: CertificateChain
@@ -34,39 +31,35 @@ struct EditPlan {
     /// The site's files in the folders that HAProxy reads whole.
     private(set) var folderEntries: [String] = []
     private(set) var hasOtherSites: Bool
+    /// The lines and folder entries that have the site without the service's files.
+    private(set) var oldPlaces: [String] = []
+    private(set) var oldKeyFiles: [String] = []
 
     var certificates: [Mention] { mentions.filter { !$0.isKey } }
 
     init(
-        _ service: Service, _ chain: CertificateChain, _ configuration: ProgramConfiguration, hasOtherSites: Bool,
-        acceptsRSAKeyExchange: Bool
+        _ service: Service, _ chain: CertificateChain, _ files: NamedFiles, hasOtherSites: Bool = false,
+        acceptsRSAKeyExchange: Bool = false
     ) {
         self.service = service
         self.chain = chain
-        self.configuration = configuration
+        configuration = files.configuration
         self.hasOtherSites = hasOtherSites
         self.acceptsRSAKeyExchange = acceptsRSAKeyExchange
-        var contents: [String: Content] = [:]
-        var named: [Mention] = []
-        var entries: [String] = []
-        for line in configuration.lines {
-            for (setting, word) in zip([""] + line.words, line.words) where !Self.takesAuthority(setting) {
-                guard word.contains("/") || word.contains("."), let path = line.path(word) else { continue }
-                named.append(Mention(line: line, word: word, setting: setting, path: path, isKey: false))
-                if setting == "crt" { entries += Path.matching(path + "/*") }
-            }
-        }
-        for path in (named.map(\.path) + entries).unique { contents[path] = Self.content(of: path) }
+        let (contents, own) = (files.contents, service.file.realPath)
         let chains = contents.values.compactMap(\.chain)
         let keys = Set(chains.filter(isOfSite).map(\.publicKeyInfo) + [chain.publicKeyInfo])
-        func isOwn(_ path: String) -> Bool { path.realPath == service.file.realPath }
+        func isOwn(_ path: String) -> Bool { contents[path]?.realPath == own }
         func hasCertificate(_ path: String) -> Bool { isOwn(path) || contents[path]?.chain.map(isOfSite) == true }
         func hasKey(_ path: String) -> Bool { isOwn(path) || contents[path]?.keys.contains(where: keys.contains) == true }
-        mentions = named.filter { hasCertificate($0.path) || hasKey($0.path) }.map {
+        mentions = files.mentions.filter { hasCertificate($0.path) || hasKey($0.path) }.map {
             let isKey = $0.setting.lowercased().contains("key") && !$0.setting.contains("/") || !hasCertificate($0.path)
             return Mention(line: $0.line, word: $0.word, setting: $0.setting, path: $0.path, isKey: isKey)
         }
-        folderEntries = entries.unique.filter { hasCertificate($0) || hasKey($0) }
+        folderEntries = files.folderEntries.filter { hasCertificate($0) || hasKey($0) }
+        oldKeyFiles = Set(contents.values.filter { $0.keys.contains(where: keys.contains) }.map(\.realPath)).sorted()
+        let old = mentions.filter { !isOwn($0.path) }.map { "line \($0.line.number) of \($0.line.file)" }
+        oldPlaces = (old + folderEntries.filter { !isOwn($0) }).unique
         if chains.contains(where: { !isOfSite($0) && !$0.isSelfSigned }) { self.hasOtherSites = true }
     }
 
@@ -77,18 +70,21 @@ struct EditPlan {
             && other.names.notCovered(by: chain.names).isEmpty
     }
 
-    private static func takesAuthority(_ setting: String) -> Bool {
-        !setting.contains("/") && ["ca-", "cafile", "_ca", "sslca", "chainfile"].contains { setting.lowercased().contains($0) }
-    }
-
-    private static func content(of path: String) -> Content {
-        guard let text = Secret.content(of: path), text.withBytes({ $0.firstRange(of: "-----BEGIN ".utf8) != nil }),
-            let context = try? ToolContext.get()
-        else { return Content() }
-        let keys = (try? KeyFile(text, in: context))?.privateKeys.compactMap { key in
-            try? PublicKey.normalized(key.privateKey(in: context).subjectPublicKeyInfo(), in: context)
+    /// Why the next start would fail in a configuration that names the service's files.
+    var defect: String? {
+        guard !mentions.isEmpty, let edits = service.known?.edits(self) else { return nil }
+        for edit in edits where [.replace, .append].contains(edit.action) {
+            func adds(_ path: String) -> Bool { edit.lines.contains { $0.contains(path) } && edit.old?.contains(path) != true }
+            if adds(service.opensslFile) || adds(service.settingsFile) {
+                return "\(edit.file) no longer passes kmsctl's variables to \(service.program)"
+            }
+            // A line with an old file that still exists is one of `oldPlaces`.
+            guard let line = edit.line, adds(service.keyPath) else { continue }
+            if !mentions.contains(where: { ($0.line.file, $0.line.number) == (edit.file, line) }) {
+                return "line \(line) of \(edit.file) names another key than the service's"
+            }
         }
-        return Content(chain: try? CertificateChain(file: path), keys: keys ?? [])
+        return nil
     }
 
     // MARK: Edits

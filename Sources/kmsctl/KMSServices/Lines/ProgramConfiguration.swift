@@ -87,7 +87,7 @@ struct ProgramConfiguration {
         if let list = pairs.first(where: { $0.0 == "crt-list" })?.1 { return [line.path(list)].compactMap(\.self) }
         guard let (setting, value) = pairs.first(where: { _ in true }) else { return [] }
         // ALTER SYSTEM writes this file.
-        if setting == "data_directory" { return [value + "/postgresql.auto.conf"] }
+        if setting == "data_directory" { return ["\(value)/\(FileUsers.alteredSettings)"] }
         guard includes.contains(setting.lowercased()) else { return [] }
         let patterns = value.hasPrefix("/") ? [value] : line.bases.reversed().map { "\($0)/\(value)" }
         let found = patterns.lazy.map(Path.matching).first { !$0.isEmpty } ?? []

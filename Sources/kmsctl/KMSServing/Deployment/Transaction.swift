@@ -29,7 +29,7 @@ package final class Transaction: FileTransaction {
         } catch {
             throw CommandFailure(
                 .unreachable, "the reload command \(error.reason)",
-                remedy: "Start the server if it is stopped. The next run reloads it.")
+                remedy: "Make that command work, or start the server if it is stopped. The next run reloads it.")
         }
     }
 

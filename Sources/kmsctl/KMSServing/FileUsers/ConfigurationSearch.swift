@@ -33,7 +33,7 @@ package struct ConfigurationSearch {
     /// - Parameter root: the prefix of the usual paths, such as /etc.
     /// - Parameter home: the directory of a server's configuration, which can be elsewhere.
     package mutating func run(
-        below root: String, home: String?, and folders: [String] = [], _ visit: (String, Finding) -> Void
+        below root: String, home: String?, and folders: [String] = [], files: [String] = [], _ visit: (String, Finding) -> Void
     ) {
         var roots = ["/etc", "/usr/local/etc"].map { root + $0 }
         // A server with its own prefix has its neighbors there.
@@ -41,6 +41,10 @@ package struct ConfigurationSearch {
         ignored.insert(ModuleSettings.serviceFolder(below: root).realPath)
         var budget: Int = Self.maxEntries
         for root in roots.compactMap(Path.resolved) { budget -= walk(root, limit: budget, visit) }
+        for file in files where !isIgnored(file) {
+            var status = stat()
+            if stat(file, &status) == 0 { read(file, status, visit) }
+        }
         linkedDirectories += folders
         while let directory = linkedDirectories.popLast() {
             budget -= walk(directory, limit: min(budget, Self.maxLinkedEntries), visit)

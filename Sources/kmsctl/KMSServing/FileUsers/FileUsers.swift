@@ -19,6 +19,8 @@ package struct FileUsers {
         var takesKey: Bool { ["crt", "key", "keyfile", "key_file"].contains(where: setting.lowercased().hasSuffix) }
     }
 
+    package static var alteredSettings: String { "postgresql.auto.conf" }
+
     /// The files and directories that could not be searched completely.
     package private(set) var gaps: [String] = []
 
@@ -63,7 +65,7 @@ package struct FileUsers {
             case .link: readLink(file)
             }
         }
-        gaps = search.gaps
+        gaps += search.gaps
     }
 
     /// The configuration files and symbolic links that appear to use the file.
@@ -129,6 +131,12 @@ package struct FileUsers {
             case "crt-base", "key-base": bases = bases.prefix(3) + [word]
             // OpenSSL's default configuration names privkey.pem as an output.
             case "default_keyfile": break
+            // PostgreSQL's relative paths start here, and ALTER SYSTEM writes this file.
+            case "data_directory" where file.fileName != Self.alteredSettings:
+                bases = bases.prefix(3) + [word]
+                let path = "\(word)/\(Self.alteredSettings)"
+                guard PrivateFile.exists(path) else { break }
+                if let altered = try? GivenFile(path: path) { read(altered.bytes, of: path, bases: [word]) } else { gaps.append(path) }
             default:
                 // Large lists of addresses have no letter.
                 guard setting == "crt" || word.utf8.contains(where: { $0 > UInt8(ascii: "9") }) || names.contains(word)

@@ -33,7 +33,11 @@ package struct TLSProbe: Hashable, Codable, Sendable {
         package let signedMessage: [UInt8]
     }
 
-    private final class SignedMessage { var bytes: [UInt8] = [] }
+    private final class SignedMessage {
+        var bytes: [UInt8] = []
+        /// With TLS 1.2, a server that requires a client certificate ends the handshake only after that.
+        var isVerified: Bool = false
+    }
 
     package let address: SocketAddress
     package private(set) var serverName: String?
@@ -100,7 +104,7 @@ package struct TLSProbe: Hashable, Codable, Sendable {
         ERR_clear_error()
         defer { ERR_clear_error() }
         let isComplete = SSL_connect(ssl) == 1
-        if !isComplete, case let failure = Self.lastFailure, !Self.hasSigned(ssl) { throw failure }
+        if !isComplete, case let failure = Self.lastFailure, !message.isVerified { throw failure }
         defer { if isComplete { SSL_shutdown(ssl) } }
         let stack = SSL_get_peer_cert_chain(ssl)
         let chain = (0..<max(0, OPENSSL_sk_num(stack))).compactMap { index -> Certificate? in
@@ -120,10 +124,14 @@ package struct TLSProbe: Hashable, Codable, Sendable {
         SSL_ctrl(ssl, SSL_CTRL_SET_MSG_CALLBACK_ARG, 0, Unmanaged.passUnretained(message).toOpaque())
         SSL_set_msg_callback(ssl) { isSent, _, type, start, count, _, message in
             let bytes = UnsafeRawBufferPointer(start: start, count: count)
-            guard isSent == 0, type == SSL3_RT_HANDSHAKE, let kind = bytes.first.map(CInt.init), let message,
-                kind == SSL3_MT_CERTIFICATE_VERIFY || kind == SSL3_MT_SERVER_KEY_EXCHANGE
-            else { return }
-            Unmanaged<SignedMessage>.fromOpaque(message).takeUnretainedValue().bytes = Array(bytes)
+            guard type == SSL3_RT_HANDSHAKE, let kind = bytes.first.map(CInt.init), let message else { return }
+            let signed = Unmanaged<SignedMessage>.fromOpaque(message).takeUnretainedValue()
+            if isSent != 0 {
+                // The numbers of OpenSSL's own states differ between its versions.
+                if kind == SSL3_MT_FINISHED { signed.isVerified = !signed.bytes.isEmpty }
+            } else if kind == SSL3_MT_CERTIFICATE_VERIFY || kind == SSL3_MT_SERVER_KEY_EXCHANGE {
+                signed.bytes = Array(bytes)
+            }
         }
         return message
     }
@@ -139,11 +147,7 @@ package struct TLSProbe: Hashable, Codable, Sendable {
         return failure
     }
 
-    /// With TLS 1.2, a server that requires a client certificate ends the handshake after its own signature is verified.
-    private static func hasSigned(_ ssl: OpaquePointer) -> Bool {
-        var algorithm = NID_undef
-        return SSL_get_state(ssl) == TLS_ST_CW_FINISHED && SSL_get_peer_signature_type_nid(ssl, &algorithm) == 1
-    }
+    
 
     private static var systemError: String {
         errno == EAGAIN || errno == EINPROGRESS ? "timed out" : String(cString: strerror(errno))

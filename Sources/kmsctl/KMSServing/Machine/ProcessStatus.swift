@@ -7,6 +7,16 @@ package enum ProcessStatus {
     /// When a process started, in clock ticks since the boot.
     package static func startTicks(of pid: String) -> Double? { field(22, of: pid).flatMap(Double.init) }
 
+    /// In seconds since 1970.
+    package static func startTime(ofOldest processes: Set<String>) -> Double? {
+        guard let ticks = processes.compactMap(startTicks).min() else { return nil }
+        var now = timespec()
+        var uptime = timespec()
+        clock_gettime(CLOCK_REALTIME, &now)
+        clock_gettime(CLOCK_BOOTTIME, &uptime)
+        return now.seconds - uptime.seconds + ticks / Double(sysconf(Int32(_SC_CLK_TCK)))
+    }
+
     /// The service of systemd in which it runs, without the suffix.
     package static func unit(of pid: pid_t) -> String? {
         let groups = (try? GivenFile(path: "/proc/\(pid)/cgroup").bytes) ?? []
@@ -25,4 +35,8 @@ package enum ProcessStatus {
         let fields = status.split { $0 == UInt8(ascii: ")") }.last?.split { $0 == UInt8(ascii: " ") }
         return fields?.dropFirst(number - 3).first.map { String(decoding: $0, as: UTF8.self) }
     }
+}
+
+extension timespec {
+    package var seconds: Double { Double(tv_sec) + Double(tv_nsec) / 1e9 }
 }

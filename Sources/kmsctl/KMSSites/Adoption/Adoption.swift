@@ -394,7 +394,7 @@ package final class Adoption: SiteChange {
             verified: verified, repairs: repairs, unstored: unstored, storesChains: stored.storesChains,
             renewerTests: renewerTests, syncCommand: SyncTimer.command(with: nginx.option),
             blockingCost: measureBlocking(),
-            services: services.map { ServiceSteps($0.service, chain: $0.chain) })
+            services: ServiceSteps.combined(services.map { ServiceSteps($0.service, chain: $0.chain) }))
     }
 
     /// The cost is reported for new sites, and for a server that has just got its provider.

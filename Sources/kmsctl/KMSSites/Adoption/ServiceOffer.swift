@@ -30,7 +30,9 @@ struct ServiceOffer {
             guard !files.isEmpty else { continue }
             do {
                 let host = group.serverNames.first ?? group.chain.siteNames.first ?? group.title
-                let service = try planner.plan(ServiceRequest(program: program.name), host: host, chain: group.chain)
+                var request = ServiceRequest(program: program.name)
+                request.isGuess = true
+                let service = try planner.plan(request, host: host, chain: group.chain)
                 services.append(service)
                 otherUsers.removeAll(where: files.contains)
                 details.append(

@@ -8,7 +8,7 @@ import KMSServing
 import KMSSupport
 import OpenSSLCrypto
 
-/// The other PEM files under `/etc` or beside the original that have an adopted site's private key, such as a bundle for HAProxy.
+/// The other PEM files under `/etc`, beside the original or of a known program that have an adopted site's private key, such as a bundle for HAProxy.
 package enum KeyCopies {
     /// The copies of the keys that still serve.
     package static func ofServedKeys(_ nginx: LocalNginx) throws -> [String] {
@@ -33,7 +33,7 @@ package enum KeyCopies {
         guard !digests.isEmpty else { return [:] }
         var copies: [String: [String]] = [:]
         var search = ConfigurationSearch(ignoring: originals)
-        search.run(below: nginx.searchRoot, home: nginx.home, and: originals.map(Path.parent).unique) { file, finding in
+        search.run(below: nginx.searchRoot, home: nginx.home, and: originals.map(Path.parent).unique, files: ServiceProgram.keyFiles(below: nginx.searchRoot)) { file, finding in
             guard case .text(let bytes) = finding else { return }
             for digest in digests.intersection(keyDigests(in: bytes)) {
                 copies[digest, default: []].append(file.realPath)

@@ -30,8 +30,8 @@ struct Neighbors {
         let clients = OtherACMEClient.find(near: files, root: nginx.searchRoot, jobs: jobs)
         let own = groups.flatMap { clients[$0.chain.publicKeyInfo] ?? [] }
         let searched = own.flatMap(\.paths) + files.filter { !nginx.owns($0) }
-        // HAProxy needs key and chain in one file, so its users make a copy.
-        if PrivateFile.exists(nginx.searchRoot + "/etc/haproxy") {
+        // HAProxy needs key and chain in one file, and other programs a file that their user can read.
+        if ServiceProgram.isAnyInstalled(below: nginx.searchRoot) {
             let digests = adopted.filter(\.hasKeyFile).map(\.chain.publicKeyDigest)
             copies = KeyCopies.find(Set(digests), besides: searched, nginx)
         }

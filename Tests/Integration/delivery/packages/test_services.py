@@ -44,6 +44,7 @@ SSLCertificateKeyFile {}
 NGINX_SITE = (
     "server {{ listen 443 ssl; server_name {0}.example.com; ssl_certificate {1}.crt; ssl_certificate_key {1}.key; }}\n"
 )
+MUTUAL_TLS = "listener 8884\ncafile /etc/ssl/certs/ca-certificates.crt\nrequire_certificate true\n"
 BROKER_FILES = "certfile /etc/mosquitto/certs/www.crt\nkeyfile /etc/mosquitto/certs/www.key\n"
 FILES = {
     "/etc/haproxy/haproxy.cfg": """global
@@ -64,6 +65,7 @@ frontend www
         DB, "/etc/db/db.crt", "/etc/db/db.key", "SSLCipherSuite AESGCM:!aNULL"
     ),
     "/etc/mosquitto/conf.d/tls.conf": f"listener 8883\n{BROKER_FILES}listener 8081\nprotocol websockets\n{BROKER_FILES}",
+        "/etc/mosquitto/conf.d/a.conf": MUTUAL_TLS + BROKER_FILES,
     "/etc/nginx/conf.d/db.conf": NGINX_SITE.format("db", "/etc/db/db"),
     "/etc/nginx/conf.d/shop.conf": NGINX_SITE.format("shop", "/etc/shop/shop"),
     "/etc/postfix/sni": f"{SHOP} /etc/shop/shop.key /etc/shop/shop.crt\n",
@@ -255,6 +257,8 @@ def test_fifteen_commands_move_them_all(center):
 
 
 def test_a_program_has_only_its_keys_and_its_children_work(center):
+    assert "postgresql.auto.conf" in center.web.shell("! kmsctl service remove postgresql")
+
     folder = "/etc/kms-pkcs11/services"
 
     def as_user(user: str, program: str) -> str:
@@ -296,6 +300,20 @@ def test_a_stolen_key_waits_for_each_program(center):
     web.shell("sed -i /^broken/d /etc/haproxy/haproxy.cfg; kmsctl nginx sync; systemctl start kms-nginx-sync.timer")
     output = center.kms.shell(f"{rotate} || :")
     assert "have not reported" not in output, output
+    assert_all_serve_the_stored_chains(center)
+
+
+def test_an_unfinished_edit_is_not_started(center):
+    web, websockets = center.web, ("mosquitto", WWW, 8081, "")
+    web.shell("systemctl stop kms-nginx-sync.timer")
+    old = served(web, websockets)
+    web.machine.write("/etc/mosquitto/conf.d/z.conf", "listener 8885\ncertfile /missing\nkeyfile /missing\n")
+    center.kms.shell(f"kmsctl site renew {WWW}")
+    assert "restart mosquitto yourself" in web.shell("! kmsctl nginx sync")
+    assert served(web, websockets) == old
+    web.shell("rm /etc/mosquitto/conf.d/z.conf; systemctl restart mosquitto")
+    wait_until(lambda: ":8081" in web.shell("ss -ltn"), "Mosquitto's start")
+    web.shell("kmsctl nginx sync; systemctl start kms-nginx-sync.timer")
     assert_all_serve_the_stored_chains(center)
 
 
@@ -366,10 +384,13 @@ def test_a_machine_without_nginx(center):
     mail = center.add_server()
     mail.shell("apt-get install kmsctl kms-openssl postfix ca-certificates", DEBIAN_FRONTEND="noninteractive")
     mail.shell("update-ca-certificates; systemctl start systemd-journald-dev-log.socket; systemctl restart postfix")
-    center.kms.shell(f"kmsctl server add {mail.name} --group web")
+        center.kms.shell(f"kmsctl server add {mail.name} --group web")
     center.hand_over(mail)
     command = code_block("services.md", "--server-file").strip().replace("mail1", mail.name)
     command = command.replace("mail.example.com", WWW)
+    mail.shell("cat /etc/ssl/{private,certs}/ssl-cert-snakeoil.* >one; postconf smtpd_tls_chain_files=/root/one,/root/one")
+    assert "has several keys" in mail.shell(f"! {command}")
+    mail.shell("postconf -X smtpd_tls_chain_files")
     steps = (
         give_credential(center, mail, mail.shell(f"! {command}"), command) if center.cluster else as_json(mail, command)
     )
