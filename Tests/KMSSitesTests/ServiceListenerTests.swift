@@ -157,10 +157,11 @@ struct ServiceListenerTests {
         let program = try program(ports: [2])
         program.ports[2]?.followsReloads = false
         try renew()
-        web.clock.advance(seconds: 600)
         #expect(try web.sync()?.failure != nil)
         program.ports[2]?.followsReloads = true
-        web.clock.advance(seconds: -300)
+        let (file, now) = (program.folder + "/../../service-state/postfix", web.clock.time.seconds)
+        try String(contentsOfFile: file, encoding: .utf8).replacing("\(now)", with: "\(now + 600)")
+            .write(toFile: file, atomically: true, encoding: .utf8)
         #expect(try web.sync()?.failure == nil)
     }
 
