@@ -20,9 +20,11 @@ struct ServiceLinesTests {
         let (ca, context) = (try TestCA("CA"), try TestContext.get())
         var chains: [CertificateChain] = []
         for (name, key) in [
-            ("www", try PrivateKey.generateRSA(bits: 2_048, exponent: 65_537, in: context)), ("other", try MemoryKMS().versions[0]),
+            ("www", try PrivateKey.generateRSA(bits: 2_048, exponent: 65_537, in: context)),
+            ("other", try MemoryKMS().versions[0]),
         ] {
-            let chain = try CertificateChain(key.certificate(from: .now, names: [name + ".example.com"], by: ca), candidates: [])
+            let chain = try CertificateChain(
+                key.certificate(from: .now, names: [name + ".example.com"], by: ca), candidates: [])
             let pem = String(decoding: try chain.pem(), as: UTF8.self)
             try folder.write(pem, to: name + ".crt")
             try folder.write(key.pem().text, to: name + ".key")
@@ -49,7 +51,8 @@ struct ServiceLinesTests {
         try PrivateFile.makeFolder(of: stem)
         try JSONSerialization.data(withJSONObject: record).write(to: URL(filePath: stem + ".json"))
         let service = try Service.read(stem + ".json", below: home + "/services").get()
-        let edits = ServiceSteps(service, chain: chain, files: files.prefix(roots).map { "\(home)/\($0.key)" }).configuration
+        let edits = ServiceSteps(service, chain: chain, files: files.prefix(roots).map { "\(home)/\($0.key)" })
+            .configuration
         let commands = edits.filter { $0.action == .run }.flatMap(\.lines)
         let texts = files.map { name, text in
             var lines = text.split(separator: "\n", omittingEmptySubsequences: false).map { [String($0)] } + [[]]
@@ -64,13 +67,15 @@ struct ServiceLinesTests {
     }
 
     @Test func apacheKeepsItsOtherHostAndItsCiphers() throws {
-        let other = "<VirtualHost *:443>\nSSLCertificateFile DIR/other.pem\nSSLCertificateChainFile DIR/other.crt\n</VirtualHost>"
+        let other =
+            "<VirtualHost *:443>\nSSLCertificateFile DIR/other.pem\nSSLCertificateChainFile DIR/other.crt\n</VirtualHost>"
         let result = try changed(
             "apache",
             [
                 "apache2.conf": "SSLCipherSuite AESGCM:!aNULL\nIncludeOptional sites/*.conf",
                 "sites/a.conf": other,
-                "sites/b.conf": "<VirtualHost *:443>\n  SSLCertificateFile DIR/www.pem\n  SSLCertificateChainFile DIR/www.crt\n</VirtualHost>",
+                "sites/b.conf":
+                    "<VirtualHost *:443>\n  SSLCertificateFile DIR/www.pem\n  SSLCertificateChainFile DIR/www.crt\n</VirtualHost>",
                 "sites/c.conf":
                     "<VirtualHost *:8443>\nSSLCertificateFile \"DIR/www.crt\"\nSSLCertificateKeyFile DIR/www.key\nSSLCipherSuite \"HIGH\"\n</VirtualHost>",
                 "sites/d.disabled": "SSLCertificateFile DIR/www.pem",
@@ -95,7 +100,9 @@ struct ServiceLinesTests {
                     "global\n crt-base DIR\n chroot /var/lib\nfrontend a\n bind :443 ssl crt other.pem crt www.pem\n bind :444 ssl crt-list DIR/list\n bind :445 ssl crt DIR/certs",
                 "list": "DIR/other.pem other.example.com\nDIR/www.pem [alpn h2] www.example.com", "certs/www.pem": both,
             ])
-        #expect(result[0].contains("crt other.pem crt NEW.pem") && !result[0].contains("chroot") && !result[0].contains("async"))
+        #expect(
+            result[0].contains("crt other.pem crt NEW.pem") && !result[0].contains("chroot")
+                && !result[0].contains("async"))
         #expect(result[1] == "DIR/other.pem other.example.com\nNEW.pem [alpn h2] www.example.com")
         #expect(result.last == "ln -sf NEW.pem DIR/certs/www.pem")
     }
@@ -107,7 +114,8 @@ struct ServiceLinesTests {
             "postgresql",
             [
                 "a/postgresql.conf": "data_directory = 'DIR/data'\n" + lines, "b/postgresql.conf": lines,
-                "c/postgresql.conf": "ssl_cert_file = 'DIR/other.crt'", "data/postgresql.auto.conf": "ssl_key_file = '../www.key'",
+                "c/postgresql.conf": "ssl_cert_file = 'DIR/other.crt'",
+                "data/postgresql.auto.conf": "ssl_key_file = '../www.key'",
                 "a/environment": "", "b/environment": "", "c/environment": "",
             ], roots: 3)
         #expect(result[0].hasSuffix(new) && result[1] == new && result[3] == "ssl_key_file = 'NEW.key'")
@@ -117,7 +125,10 @@ struct ServiceLinesTests {
     @Test func aWatchedClusterWithTheDefaultFilesGetsLines() throws {
         let result = try changed(
             "postgresql",
-            ["a/postgresql.conf": "ssl_cert_file = 'DIR/www.pem'", "b/postgresql.conf": "port = 2", "b/environment": ""], roots: 2)
+            [
+                "a/postgresql.conf": "ssl_cert_file = 'DIR/www.pem'", "b/postgresql.conf": "port = 2",
+                "b/environment": "",
+            ], roots: 2)
         #expect(result[1].hasSuffix("ssl_key_file = 'NEW.key'") && result[2].contains("OPENSSL_CONF"))
     }
 
@@ -129,22 +140,33 @@ struct ServiceLinesTests {
                 "master.cf":
                     "smtp inet smtpd\nsubmission inet smtpd\n  -o smtpd_tls_cert_file=DIR/www.pem\n  -o smtpd_tls_exclude_ciphers=aNULL",
             ], roots: 2)
-        #expect(result[0].hasPrefix("smtpd_tls_chain_files =\nsmtpd_tls_cert_file = NEW.pem\nsmtpd_tls_key_file = NEW.key\n"))
+        #expect(
+            result[0].hasPrefix(
+                "smtpd_tls_chain_files =\nsmtpd_tls_cert_file = NEW.pem\nsmtpd_tls_key_file = NEW.key\n"))
         #expect(
             result[1].hasSuffix(
-                "  -o smtpd_tls_cert_file=NEW.pem\n  -o smtpd_tls_key_file=NEW.key\n  -o smtpd_tls_exclude_ciphers=kRSA,aNULL"))
+                "  -o smtpd_tls_cert_file=NEW.pem\n  -o smtpd_tls_key_file=NEW.key\n  -o smtpd_tls_exclude_ciphers=kRSA,aNULL"
+            ))
     }
 
     @Test func dovecotsSecondSiteLeavesTheFirst() throws {
         let first = "ssl_cert = <DIR/other.crt\nssl_key = <DIR/other.key"
         let result = try changed("dovecot", ["dovecot.conf": first])
-        #expect(result[0].hasPrefix(first + "\nlocal_name www.example.com {\n") && result[0].contains("import_environment"))
+        #expect(
+            result[0].hasPrefix(first + "\nlocal_name www.example.com {\n") && result[0].contains("import_environment"))
     }
 
     @Test func mosquittoGetsEachListener() throws {
         let files = "certfile DIR/www.crt\nkeyfile DIR/www.key"
         let result = try changed(
-            "mosquitto", ["mosquitto.conf": "include_dir DIR/conf.d", "conf.d/a.conf": "listener 1\n\(files)\nciphers AES256\nlistener 2\n\(files)"])
-        #expect(result[1].hasPrefix("listener 1\ncertfile NEW.pem\nkeyfile NEW.key\nciphers AES256:!kRSA\nlistener 2\ncertfile NEW.pem\nciphers DEFAULT:"))
+            "mosquitto",
+            [
+                "mosquitto.conf": "include_dir DIR/conf.d",
+                "conf.d/a.conf": "listener 1\n\(files)\nciphers AES256\nlistener 2\n\(files)",
+            ])
+        #expect(
+            result[1].hasPrefix(
+                "listener 1\ncertfile NEW.pem\nkeyfile NEW.key\nciphers AES256:!kRSA\nlistener 2\ncertfile NEW.pem\nciphers DEFAULT:"
+            ))
     }
 }

@@ -83,7 +83,9 @@ struct ServiceListenerTests {
         try renew()
         #expect(try web.sync()?.failure?.message.contains("rolled back") == true && program.restarts == 0)
         let reloads = program.allReloads
-        #expect(try web.sync()?.failure?.remedy?.contains("Sync tries again after") == true && program.allReloads == reloads)
+        #expect(
+            try web.sync()?.failure?.remedy?.contains("Sync tries again after") == true && program.allReloads == reloads
+        )
         web.clock.advance(seconds: 901)
         #expect(try web.sync()?.failure != nil && program.allReloads > reloads)
         for port in program.ports.keys { program.ports[port]?.followsReloads = true }
@@ -175,26 +177,30 @@ struct ServiceListenerTests {
         let program = try SimulatedProgram(on: web, named: "dovecot", unit: "dovecot")
         let (folder, file) = (program.folder, "/etc/dovecot/dovecot.conf")
         let files = "ssl_cert = <\(folder)/www.pem\nssl_key = <\(folder)/www.key\n"
-        let variables = "import_environment = OPENSSL_CONF=\(folder)/openssl.cnf KMS_PKCS11_CONF=\(folder)/kms-pkcs11.conf\n"
+        let variables =
+            "import_environment = OPENSSL_CONF=\(folder)/openssl.cnf KMS_PKCS11_CONF=\(folder)/kms-pkcs11.conf\n"
         try configure(String(decoding: try #require(web.loaded).pem(), as: UTF8.self), in: "/old.crt")
         for (text, state, words) in [
             (files + variables, FindingKind.ok, ""), (files, .reverted, "no longer passes"),
-            (files + variables + "local 10.0.0.1 {\nssl_cert = <\(web.system.path)/old.crt\n}", .servicePending, "line 5 of"),
+            (
+                files + variables + "local 10.0.0.1 {\nssl_cert = <\(web.system.path)/old.crt\n}", .servicePending,
+                "line 5 of"
+            ),
             (files.replacing("www.key", with: "deleted.key") + variables, .reverted, "line 2 of"),
         ] {
             try configure(text, in: file)
             let status = try #require(try web.sync()?.status)
-            #expect(status.state == state && (words.isEmpty || status.problem?.message.contains(words) == true), "\(text)")
+            #expect(
+                status.state == state && (words.isEmpty || status.problem?.message.contains(words) == true), "\(text)")
         }
     }
-
-    
 
     @Test func onlyTheUserReadsTheCredentialAndEverybodyTheProvidersSettings() throws {
         let program = try program()
         func mode(_ prefix: String) throws -> Int? {
             let name = try #require(program.files.keys.first { $0.hasPrefix(prefix) })
-            return try FileManager.default.attributesOfItem(atPath: "\(program.folder)/\(name)")[.posixPermissions] as? Int
+            return try FileManager.default.attributesOfItem(atPath: "\(program.folder)/\(name)")[.posixPermissions]
+                as? Int
         }
         #expect(try mode("api-key") == 0o400 && mode("openssl.cnf") == 0o644)
     }
@@ -209,10 +215,13 @@ struct ServiceListenerTests {
         guard let receipts = Receipts(for: web.system.path, waitingUntil: Deadline(milliseconds: 0)) else {
             throw CancellationError()
         }
-        let address = withUnsafeBytes(of: sa_family_t(AF_UNIX), Array.init) + [0] + Receipts.name(for: web.system.path).utf8
+        let address =
+            withUnsafeBytes(of: sa_family_t(AF_UNIX), Array.init) + [0] + Receipts.name(for: web.system.path).utf8
         for byte in [UInt8(1), 2] {
             let client = socket(AF_UNIX, CInt(SOCK_STREAM.rawValue), 0)
-            _ = address.withUnsafeBytes { connect(client, $0.baseAddress?.assumingMemoryBound(to: sockaddr.self), socklen_t($0.count)) }
+            _ = address.withUnsafeBytes {
+                connect(client, $0.baseAddress?.assumingMemoryBound(to: sockaddr.self), socklen_t($0.count))
+            }
             #expect(write(client, [UInt8](repeating: byte, count: 16), 16) == 16 && close(client) == 0)
             let isIncluded = receipts.include([UInt8](repeating: 2, count: 64))
             #expect(isIncluded == (byte == 2))

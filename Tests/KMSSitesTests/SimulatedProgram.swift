@@ -104,7 +104,8 @@ final class SimulatedProgram: ProgramControl {
             ports[number]?.loaded = (try? CertificateChain(file: folder + "/www.pem")) ?? port.loaded
         }
         for number in ports.keys where startDelay > 0 { ports[number]?.refusals = startDelay }
-        loadedCredential = String(decoding: files.first { $0.key.hasPrefix("api-key-0") }?.value ?? Data(), as: UTF8.self)
+        loadedCredential = String(
+            decoding: files.first { $0.key.hasPrefix("api-key-0") }?.value ?? Data(), as: UTF8.self)
     }
 
     func reload(watchingWorkers: Bool, seconds: Int) throws(Subprocess.Failure) -> Reload {

@@ -40,7 +40,8 @@ struct ProgramFiles {
     /// - Parameter contents: those of the credentials' files, by path.
     private func files(with contents: [String: Secret]) throws -> [File] {
         let account = try service.account
-        let (text, hasSecret) = try settings.text(in: service.folder, for: credentials.map { ($0.slot, $0.credential.source) })
+        let (text, hasSecret) = try settings.text(
+            in: service.folder, for: credentials.map { ($0.slot, $0.credential.source) })
         // A child of the program inherits the variables, and may run as another user.
         let own: [File] = [
             (service.opensslFile, Secret(try opensslConfiguration()), .everybody),
@@ -84,7 +85,8 @@ struct ProgramFiles {
 
     private func writeDropIn() throws {
         guard let dropIn = service.dropIn else { return }
-        let text = Array((Self.marker + "[Service]\n" + service.variables.map { "Environment=\"\($0)\"\n" }.joined()).utf8)
+        let text = Array(
+            (Self.marker + "[Service]\n" + service.variables.map { "Environment=\"\($0)\"\n" }.joined()).utf8)
         guard (try? GivenFile(path: dropIn).bytes) != text else { return }
         let transaction = FileTransaction()
         try transaction.makeDirectory(Path.parent(of: dropIn))
@@ -114,19 +116,23 @@ struct ProgramFiles {
             let path = path(of: slot)
             guard Secret.content(of: path)?.digest == credential.content, reader.holds(for: path) else { return path }
         }
-        return try files(with: [:]).first { Secret.content(of: $0.path) != $0.content || !$0.access.holds(for: $0.path) }?.path
+        return try files(with: [:]).first {
+            Secret.content(of: $0.path) != $0.content || !$0.access.holds(for: $0.path)
+        }?.path
     }
 
     /// Whether one comes from a credential that the machine no longer has.
     var hasOldCredential: Bool {
-        credentials.contains { slot, credential in credential.source != .own && credential.origin != slot.apiKey?.digest }
+        credentials.contains { slot, credential in credential.source != .own && credential.origin != slot.apiKey?.digest
+        }
     }
 
     /// Where the program has or had more than its own keys.
     var sharingFindings: [Finding] {
         let shared = credentials.compactMap { _, credential -> Finding? in
             guard case .shared(let keys) = credential.source, !keys.isEmpty else { return nil }
-            let cause = "\(service.program) has this server's credential, which also signs with \(Output.firstFew(keys))"
+            let cause =
+                "\(service.program) has this server's credential, which also signs with \(Output.firstFew(keys))"
             let remedy = "Give it one of its own. `\(service.command)` prints how to make that."
             return Finding(.credentialShared, CommandFailure(.input, cause, remedy: remedy))
         }

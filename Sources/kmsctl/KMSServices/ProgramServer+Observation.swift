@@ -17,7 +17,9 @@ extension ProgramServer {
         defer { seen.server = facts }
         seen.original = newerChain(for: site, of: service, seen, observer)
         guard depth == .full, let chain = seen.installed else {
-            if depth == .quick, service.isPending || !service.listeners.allSatisfy(\.hasMoved) { seen.served = .pending }
+            if depth == .quick, service.isPending || !service.listeners.allSatisfy(\.hasMoved) {
+                seen.served = .pending
+            }
             return
         }
         seen.probe = service.probe

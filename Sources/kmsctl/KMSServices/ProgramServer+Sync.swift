@@ -100,7 +100,9 @@ extension ProgramServer {
             if service.isPending, failure.code == .unreachable { failure.remedy = service.linesRemedy }
             if hasRejectedFile(status, of: service) {
                 _ = try? transaction?.rollBack(only: [service.file])
-                if !PrivateFile.exists(FileTransaction.backup(of: service.file)) { failure.message += "; it was rolled back" }
+                if !PrivateFile.exists(FileTransaction.backup(of: service.file)) {
+                    failure.message += "; it was rolled back"
+                }
             }
             failure = noteAttempt(service.stem, subject(of: status), service, failure)
             update.results[status.site.name] = .failure(advised(failure, status))
@@ -110,9 +112,11 @@ extension ProgramServer {
 
     /// A step's failure takes the place of the site's own remedy.
     private func advised(_ failure: CommandFailure, _ status: SiteStatus) -> CommandFailure {
-        guard let facts = status.serviceFacts, facts.checks.contains(where: \.hasChain), !facts.checks.allSatisfy(\.hasChain)
+        guard let facts = status.serviceFacts, facts.checks.contains(where: \.hasChain),
+            !facts.checks.allSatisfy(\.hasChain)
         else { return failure }
-        return CommandFailure(failure.code, failure.message, remedy: (failure.remedy ?? "") + " " + facts.listenerRemedy)
+        return CommandFailure(
+            failure.code, failure.message, remedy: (failure.remedy ?? "") + " " + facts.listenerRemedy)
     }
 
     /// A program has no test. If none of its listeners has taken the file, it would not start with it either.
@@ -147,7 +151,9 @@ extension ProgramServer {
             return false
         }
         for unit in chosen.sorted() {
-            Output.note("restarting \(unit), because its reload has not reached \(Output.firstFew(lagging.map(\.address).unique))")
+            Output.note(
+                "restarting \(unit), because its reload has not reached \(Output.firstFew(lagging.map(\.address).unique))"
+            )
             run.restartedUnits.insert(unit)
             do { try control(of: service).restart(unit: unit) } catch {
                 Output.note("the restart of \(unit) \(error.reason)")
@@ -159,10 +165,13 @@ extension ProgramServer {
     /// A configuration file that neither a start nor a reload has tried.
     private func untriedFile(of service: Service) -> String? {
         let processes = service.sockets(among: programs.sockets).flatMap(\.processIDs).map(String.init)
-        guard service.known?.reloadsEveryListener == false, let start = ProcessStatus.startTime(ofOldest: Set(processes))
+        guard service.known?.reloadsEveryListener == false,
+            let start = ProcessStatus.startTime(ofOldest: Set(processes))
         else { return nil }
         // The start time has a resolution of a clock tick.
-        return namedFiles?.configuration.lines.map(\.file).unique.first { FileAccess.status(of: $0).st_mtim.seconds > start + 0.02 }
+        return namedFiles?.configuration.lines.map(\.file).unique.first {
+            FileAccess.status(of: $0).st_mtim.seconds > start + 0.02
+        }
     }
 
     // MARK: Backing off
@@ -209,7 +218,9 @@ extension ProgramServer {
         let command = "kmsctl nginx sync --site \(service.name.shellWord)\(service.option)"
         return CommandFailure(
             .unreachable, attempt.cause,
-            remedy: "\(repair) Sync tries again after \(Timestamp(seconds: attempt.nextTime).rfc3339), and `\(command)` at once.")
+            remedy:
+                "\(repair) Sync tries again after \(Timestamp(seconds: attempt.nextTime).rfc3339), and `\(command)` at once."
+        )
     }
 
     // MARK: After the steps
@@ -285,7 +296,8 @@ extension ProgramServer {
         try service.save(in: FileTransaction())
         guard hasMoved else { return false }
         Output.note(
-            "\(service.program) now serves \(service.host) with the key in the KMS, at \(Output.firstFew(service.addresses))")
+            "\(service.program) now serves \(service.host) with the key in the KMS, at \(Output.firstFew(service.addresses))"
+        )
         return true
     }
 }

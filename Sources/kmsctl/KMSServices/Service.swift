@@ -40,7 +40,7 @@ package struct Service: Codable {
 
     /// True until the KMS has been seen to sign at each listener.
     package internal(set) var isPending: Bool = true
-    
+
     /// Whether a file under /etc named its files when it moved.
     var wasNamed: Bool?
     /// The run that lacks the current variables or settings.

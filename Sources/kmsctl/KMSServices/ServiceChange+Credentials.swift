@@ -7,13 +7,17 @@ import KMSSupport
 
 extension ServiceChange {
     /// Stores the operator's credentials after a test. Without one, it refuses a new service that would reach further keys.
-    func installCredentials(_ request: ServiceRequest, of service: Service, isNew: Bool, in transaction: FileTransaction) throws {
+    func installCredentials(
+        _ request: ServiceRequest, of service: Service, isNew: Bool, in transaction: FileTransaction
+    ) throws {
         machine.settings = try MachineSettings(options)
         let observer = Observer(machine)
         let settings = try SharedSettings.load()
         let slots = settings.slots(startingAt: service.slot)
         let files = try credentialFiles(request.credentialFiles, among: slots)
-        let keys = (machine.installations.filter { $0.server.label == service.program }.compactMap(\.key) + [service.key]).unique
+        let keys =
+            (machine.installations.filter { $0.server.label == service.program }.compactMap(\.key) + [service.key])
+            .unique
         let state = try ProgramState.load(service.program, beside: root)
         for slot in slots where isNew || files[slot.label] != nil {
             let stored = slot.ownFile(in: service.folder)
@@ -22,12 +26,14 @@ extension ServiceChange {
             if own == nil, PrivateFile.exists(stored) { own = try OwnCredential(of: slot, in: service.folder) }
             let fits = !ServiceScope(id: "", service: service.program, keys: keys).isTooLarge
             if own == nil, fits, try (view?.kms() as? AdminClient)?.isKmsd() == true { continue }
-            let further = try ProgramCredentials.furtherKeys(besides: Set(keys), view, among: machine.installations, slot)
+            let further = try ProgramCredentials.furtherKeys(
+                besides: Set(keys), view, among: machine.installations, slot)
             let advice = slot.advice(for: service, keys: keys, besides: further)
             guard let own else {
                 if case .shared(let known)? = state.credentials[slot.fileName]?.source, !known.isEmpty { continue }
                 guard !further.isEmpty else { continue }
-                throw CommandFailure(.refused, "\(service.program) was not added", remedy: advice.joined(separator: " "))
+                throw CommandFailure(
+                    .refused, "\(service.program) was not added", remedy: advice.joined(separator: " "))
             }
             do {
                 try own.check(keys: keys, others: further, settings, options)

@@ -26,7 +26,9 @@ extension ServiceChange {
         guard users.isEmpty || isForced else {
             throw CommandFailure(
                 .refused, "\(FileUsers.clause(users)) the service's files; nothing was changed",
-                remedy: "Give \(program) another key and certificate, and restart it. If it does not use them, add --force.")
+                remedy:
+                    "Give \(program) another key and certificate, and restart it. If it does not use them, add --force."
+            )
         }
         let titles = Set(chosen.map(\.title))
         let remaining = try delete(services, lost: lost, of: program, isForced: isForced) {
@@ -48,7 +50,9 @@ extension ServiceChange {
     /// Returns the program's remaining sites.
     ///
     /// - Parameter withdraw: runs once nothing can refuse the removal.
-    func delete(_ services: [Service], lost: [String] = [], of program: String, isForced: Bool, withdraw: () -> Void = {})
+    func delete(
+        _ services: [Service], lost: [String] = [], of program: String, isForced: Bool, withdraw: () -> Void = {}
+    )
         throws -> [InstalledSite]
     {
         var state = try ProgramState.load(program, beside: root)
@@ -114,7 +118,8 @@ extension ServiceChange {
         }
         // A service of release 0.6.0 has no state before its first sync.
         guard !server.state.sites.isEmpty else {
-            throw CommandFailure(.input, "\(program) has had no sync yet", remedy: "Run `\(machine.syncCommand)` first.")
+            throw CommandFailure(
+                .input, "\(program) has had no sync yet", remedy: "Run `\(machine.syncCommand)` first.")
         }
         let addresses = server.services.flatMap(\.listeners).map(\.probe.address).unique
         let stopped = addresses.filter { server.programs.sockets.at($0).isEmpty }

@@ -68,7 +68,9 @@ package struct ServiceChange {
             try access.settings?.install(in: transaction)
             try installCredentials(request, of: service, isNew: old == nil, in: transaction)
             try service.save(in: transaction)
-            if old == nil { transaction.onFailure { [service] in _ = try delete([service], of: service.program, isForced: true) } }
+            if old == nil {
+                transaction.onFailure { [service] in _ = try delete([service], of: service.program, isForced: true) }
+            }
             if usesTimer { try SyncTimer.enable() }
             service = try deploy(service, isNew: old == nil)
         } catch {
@@ -92,13 +94,16 @@ package struct ServiceChange {
                     remedy: "Use the same options, or another name for a second instance.")
             }
             // A site with an RSA and an EC certificate has two services.
-            guard service.known?.selectsByName == false, other.host != service.host, other.addresses.contains(address.text)
+            guard service.known?.selectsByName == false, other.host != service.host,
+                other.addresses.contains(address.text)
             else { continue }
             throw CommandFailure(
                 .refused, "\(other.program) serves \(other.host) at \(address.text), and can have only one site there",
                 remedy: "Use one certificate with all names, or specify another --address.")
         }
-        guard let owner = services.first(where: { $0.program != service.program && $0.probe.address == address }) else { return }
+        guard let owner = services.first(where: { $0.program != service.program && $0.probe.address == address }) else {
+            return
+        }
         throw CommandFailure(
             .input, "\(address.text) is the address of the service \(owner.program)",
             remedy: "Specify the program's own --address.")
@@ -114,7 +119,8 @@ package struct ServiceChange {
         let excepted = try request.exceptedAddresses.map { try ServicePlanner.localAddress($0).text }
         guard !excepted.contains(service.probe.address.text) else {
             throw CommandFailure(
-                .input, "\(service.probe.address.text) is the service's own address", remedy: "Specify another --address first.")
+                .input, "\(service.probe.address.text) is the service's own address",
+                remedy: "Specify another --address first.")
         }
         service.excepted = ((service.excepted ?? []) + excepted).unique
         service.searched = nil
@@ -150,7 +156,8 @@ package struct ServiceChange {
     {
         // A wildcard certificate has the names of a program's virtual hosts too.
         let wildcard = name.firstIndex(of: ".").map { "*" + name[$0...] } ?? name
-        let local = ((try? leaders.certificates(named: name)) ?? (try? leaders.certificates(named: wildcard)) ?? []).filter(\.isManaged)
+        let local = ((try? leaders.certificates(named: name)) ?? (try? leaders.certificates(named: wildcard)) ?? [])
+            .filter(\.isManaged)
         var found = try local.map { site in
             Followed(
                 stem: site.isAdopted ? String(site.keyFile.fileName.dropLast(".pem".count)) : site.name,
@@ -204,5 +211,4 @@ package struct ServiceChange {
         return try Service.read(service.recordFile, below: root).get()
     }
 
-    
 }

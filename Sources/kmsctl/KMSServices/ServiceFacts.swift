@@ -153,7 +153,9 @@ struct ServiceFacts: ServerFacts {
         if owesReload {
             return difference(
                 .credentialNotLoaded, "\(program) has not reloaded, so it still has the earlier credential",
-                rules.syncRemedy + " If its reload command fails, repair it, or repeat `kmsctl service add` with another --reload-command.")
+                rules.syncRemedy
+                    + " If its reload command fails, repair it, or repeat `kmsctl service add` with another --reload-command."
+            )
         }
         guard needsRestart, !service.isPending, !isStopped else { return nil }
         return ChangedSettings(file: ModuleSettings.path, mayHaveNewCredential: false).difference(
@@ -171,7 +173,8 @@ struct ServiceFacts: ServerFacts {
             .servicePaused,
             CommandFailure(
                 .input, "\(program) is stopped on purpose at \(Output.firstFew(paused))",
-                remedy: "The pause ends when it runs again, or with `kmsctl service resume \(program)\(service.option)`.")
+                remedy:
+                    "The pause ends when it runs again, or with `kmsctl service resume \(program)\(service.option)`.")
         )
     }
 

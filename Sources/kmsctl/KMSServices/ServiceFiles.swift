@@ -14,7 +14,9 @@ struct ServiceFiles {
     private var access: FileAccess { get throws { .group(try service.account.group) } }
 
     func write() throws {
-        for folder in [service.root, service.folder] where chmod(folder, 0o755) != 0 { throw PrivateFile.failure(folder) }
+        for folder in [service.root, service.folder] where chmod(folder, 0o755) != 0 {
+            throw PrivateFile.failure(folder)
+        }
         if !PrivateFile.exists(service.file) { try access.write(Secret(""), to: service.file) }
         try access.apply(to: service.file)
         for link in service.links where Path.link(at: link) != service.file {
@@ -24,7 +26,8 @@ struct ServiceFiles {
 
     /// A path that the program's next start would miss, or could not read.
     func gap() throws -> String? {
-        if let folder = [service.root, service.folder].first(where: { FileAccess.status(of: $0).st_mode & 0o001 == 0 }) {
+        if let folder = [service.root, service.folder].first(where: { FileAccess.status(of: $0).st_mode & 0o001 == 0 })
+        {
             return folder
         }
         if let link = service.links.first(where: { Path.link(at: $0) != service.file }) { return link }
@@ -89,7 +92,8 @@ extension Service {
         get throws {
             guard let entry = getpwnam(user)?.pointee else {
                 throw CommandFailure(
-                    .input, "the user \(user) does not exist", remedy: "Install \(program) again, or remove the service.")
+                    .input, "the user \(user) does not exist",
+                    remedy: "Install \(program) again, or remove the service.")
             }
             return (entry.pw_uid, entry.pw_gid)
         }

@@ -72,7 +72,8 @@ package final class ServicePlanner {
         }
         let (probe, served) = try probe(of: request, known, host: host, chain: chain)
         guard !request.isGuess || served?.names.overlap(chain.names) == true else {
-            throw CommandFailure(.input, "it does not serve \(host)", remedy: "If it should, run `kmsctl service add` later.")
+            throw CommandFailure(
+                .input, "it does not serve \(host)", remedy: "If it should, run `kmsctl service add` later.")
         }
         try checkListener(at: probe, of: request, known, user: account)
         if name == "postfix", searchRoot.isEmpty { try Postfix.check(chain, host: host) }
@@ -90,7 +91,8 @@ package final class ServicePlanner {
         service.outdatedRun = service.currentRun
         if service.hasForeignDropIn {
             throw CommandFailure(
-                .input, "kmsctl did not write \(service.dropIn ?? "")", remedy: "Delete it. kmsctl sets those variables.")
+                .input, "kmsctl did not write \(service.dropIn ?? "")",
+                remedy: "Delete it. kmsctl sets those variables.")
         }
         if let command = request.reloadCommand { try check(reload: command, runs: !request.isNewListener) }
         let files = namedFiles[name] ?? NamedFiles(of: service, among: listeners, below: searchRoot)
@@ -175,13 +177,16 @@ package final class ServicePlanner {
 
     static func localAddress(_ text: String) throws -> SocketAddress {
         guard let address = SocketAddress(UInt16(text) == nil ? text : "127.0.0.1:" + text), address.isLocal else {
-            throw CommandFailure(.input, "\(text) is no address of this machine", remedy: "Specify it as PORT or HOST:PORT.")
+            throw CommandFailure(
+                .input, "\(text) is no address of this machine", remedy: "Specify it as PORT or HOST:PORT.")
         }
         return address
     }
 
     /// The clients of another site would get this one's certificate.
-    private func checkReplacement(of served: CertificateChain, by chain: CertificateChain, at probe: TLSProbe, _ name: String) throws {
+    private func checkReplacement(
+        of served: CertificateChain, by chain: CertificateChain, at probe: TLSProbe, _ name: String
+    ) throws {
         let lost = served.names.notCovered(by: chain.names)
         guard !served.isSelfSigned, !served.names.overlap(chain.names), !lost.isEmpty else { return }
         throw CommandFailure(
@@ -219,8 +224,6 @@ package final class ServicePlanner {
 
     // MARK: Files and commands
 
-    
-
     private func checkedLink(_ given: String, of service: Service) throws -> String {
         let path = Target.absolute(given)
         guard !Path.isTaken(path) || Path.link(at: path).map(Path.parent) == service.folder else {
@@ -248,5 +251,3 @@ package final class ServicePlanner {
             remedy: "Correct --reload-command. It must make the running program read its certificate again.")
     }
 }
-
-

@@ -36,7 +36,9 @@ package struct ServiceProgram {
     package static func owning(_ file: String, below root: String) -> ServiceProgram? {
         guard file.fileName != FileUsers.alteredSettings else { return postgresql }
         let prefix = root.isEmpty ? "" : root.realPath
-        return all.first { $0.aliases.contains { file.hasPrefix("\(prefix)/etc/\($0)/") || file.hasPrefix("\(prefix)/etc/\($0)-") } }
+        return all.first {
+            $0.aliases.contains { file.hasPrefix("\(prefix)/etc/\($0)/") || file.hasPrefix("\(prefix)/etc/\($0)-") }
+        }
     }
 
     package static func isAnyInstalled(below root: String) -> Bool {
@@ -48,11 +50,13 @@ package struct ServiceProgram {
         let folder = ModuleSettings.serviceFolder(below: root)
         let named = NamedFiles(roots: all.flatMap(\.files).flatMap { Path.matching(root + $0) }, services: folder)
         let services = Path.matching(folder + "/*/*.json").compactMap { try? Service.read($0, below: folder).get() }
-        return named.contents.values.filter { !$0.keys.isEmpty }.map(\.realPath) + services.flatMap { $0.formerKeyFiles ?? [] }
+        return named.contents.values.filter { !$0.keys.isEmpty }.map(\.realPath)
+            + services.flatMap { $0.formerKeyFiles ?? [] }
     }
 
     private static var haproxy: ServiceProgram {
-        ServiceProgram(name: "haproxy", aliases: ["haproxy"], port: 443, files: ["/etc/haproxy/haproxy.cfg"], edits: \.haproxy)
+        ServiceProgram(
+            name: "haproxy", aliases: ["haproxy"], port: 443, files: ["/etc/haproxy/haproxy.cfg"], edits: \.haproxy)
     }
 
     private static var apache: ServiceProgram {
@@ -70,13 +74,15 @@ package struct ServiceProgram {
 
     private static var dovecot: ServiceProgram {
         ServiceProgram(
-            name: "dovecot", aliases: ["dovecot"], user: "dovenull", port: 993, startTLS: [.imap, .pop3, .smtp, .sieve],
+            name: "dovecot", aliases: ["dovecot"], user: "dovenull", port: 993,
+            startTLS: [.imap, .pop3, .smtp, .sieve],
             keepsVariables: false, listensWithTLS: false, files: ["/etc/dovecot/dovecot.conf"], edits: \.dovecot)
     }
 
     private static var postgresql: ServiceProgram {
         ServiceProgram(
-            name: "postgresql", aliases: ["postgresql", "postgres"], user: "postgres", port: 5_432, startTLS: [.postgres],
+            name: "postgresql", aliases: ["postgresql", "postgres"], user: "postgres", port: 5_432,
+            startTLS: [.postgres],
             keepsVariables: false, selectsByName: false, files: ["/etc/postgresql/*/*/postgresql.conf"],
             edits: \.postgresql)
     }

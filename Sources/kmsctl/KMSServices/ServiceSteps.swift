@@ -37,16 +37,21 @@ package struct ServiceSteps: Encodable {
             .compactMap(\.self)
         // With these lines, a program without a credential would not start.
         guard !state.lacksCredential else { return }
-        let named = files.map { NamedFiles(roots: $0, services: service.root) } ?? NamedFiles(of: service, among: Listener.all())
-        let plan = EditPlan(service, chain, named, hasOtherSites: !state.sites.isSubset(of: [service.stem]),
-            acceptsRSAKeyExchange: chain.isRSA && service.listeners.contains { Self.acceptsRSAKeyExchange(at: $0.probe) })
+        let named =
+            files.map { NamedFiles(roots: $0, services: service.root) }
+            ?? NamedFiles(of: service, among: Listener.all())
+        let plan = EditPlan(
+            service, chain, named, hasOtherSites: !state.sites.isSubset(of: [service.stem]),
+            acceptsRSAKeyExchange: chain.isRSA
+                && service.listeners.contains { Self.acceptsRSAKeyExchange(at: $0.probe) })
         configuration = service.known?.edits(plan) ?? plan.unknownProgram
         if service.dropIn == nil, service.known?.keepsVariables != false {
             configuration.append(ConfigurationEdit(.add, "its environment", variables))
         }
-        warnings = (plan.certificates.map(\.path) + plan.folderEntries).map { $0 + ".ocsp" }.filter(PrivateFile.exists).unique.map {
-            "Warning: \(program) then staples \($0) no more, because that response is for one certificate."
-        }
+        warnings = (plan.certificates.map(\.path) + plan.folderEntries).map { $0 + ".ocsp" }.filter(PrivateFile.exists)
+            .unique.map {
+                "Warning: \(program) then staples \($0) no more, because that response is for one certificate."
+            }
         if service.known == nil, service.dropIn != nil {
             warnings.append("If \(program) clears its environment, pass it \(variables.joined(separator: " and ")).")
         }
@@ -74,8 +79,6 @@ package struct ServiceSteps: Encodable {
         }
     }
 
-    
-
     /// It is assumed unless the listener refuses.
     private static func acceptsRSAKeyExchange(at listener: TLSProbe) -> Bool {
         var probe = listener
@@ -95,12 +98,15 @@ package struct ServiceSteps: Encodable {
         // Appended lines go together.
         let edits = configuration.enumerated().flatMap { index, edit in
             let previous = index > 0 ? configuration[index - 1] : nil
-            return edit.text.dropFirst(edit.action == .append && previous?.action == .append && previous?.file == edit.file ? 1 : 0)
+            return edit.text.dropFirst(
+                edit.action == .append && previous?.action == .append && previous?.file == edit.file ? 1 : 0)
         }
         let watched = "  kmsctl watches \(addresses.joined(separator: ", "))."
         guard pending else { return ["\(program) follows \(site). It needs these lines."] + edits + [watched] + advice }
         let then = commands.count == 1 ? "  Then restart \(program), and run:" : "  Then run:"
-        return ["To move \(program) to the KMS for \(site), make these changes. The numbers are those of the present lines."]
+        return [
+            "To move \(program) to the KMS for \(site), make these changes. The numbers are those of the present lines."
+        ]
             + edits + warnings.map { "  " + $0 } + [then] + commands.map { "    " + $0 } + [watched] + advice
     }
 }

@@ -26,7 +26,8 @@ package enum TLSLibrary {
         }
         func hasOpenSSL(in bytes: [UInt8]) -> Bool { has("libssl.so.3", in: bytes) || has("libssl.so.4", in: bytes) }
         let others = [
-            ("libgnutls.so", "GnuTLS"), ("libssl3.so", "NSS"), ("libmbedtls.so", "Mbed TLS"), ("libwolfssl.so", "wolfSSL"),
+            ("libgnutls.so", "GnuTLS"), ("libssl3.so", "NSS"), ("libmbedtls.so", "Mbed TLS"),
+            ("libwolfssl.so", "wolfSSL"),
             ("libssl.so.1", "OpenSSL 1"),
         ]
         if hasOpenSSL(in: program) {
@@ -43,7 +44,8 @@ package enum TLSLibrary {
         let proxy = "End TLS in NGINX or HAProxy, or keep its key file and renewal."
         switch self {
         case .other(let name):
-            throw CommandFailure(.refused, "\(request.program) uses \(name), which reads no key reference", remedy: proxy)
+            throw CommandFailure(
+                .refused, "\(request.program) uses \(name), which reads no key reference", remedy: proxy)
         case .none where !request.isNewListener:
             throw CommandFailure(
                 .refused, "\(request.program) does not use OpenSSL, so it reads no key reference",

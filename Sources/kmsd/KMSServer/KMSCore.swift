@@ -85,7 +85,8 @@ package final class KMSCore: Sendable {
 
     package var authenticator: Authenticator {
         Authenticator(
-            pool: pool, apps: apps, sessions: sessions, services: storeKeys.serviceCredentials, throttle: throttle, failures: failedLogins, work: loginWork,
+            pool: pool, apps: apps, sessions: sessions, services: storeKeys.serviceCredentials, throttle: throttle,
+            failures: failedLogins, work: loginWork,
             audit: audit, context: engine.context, blocking: blocking)
     }
 

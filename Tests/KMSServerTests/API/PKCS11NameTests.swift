@@ -58,8 +58,10 @@ struct PKCS11NameTests {
             try await generate("x", Self.secret, kms, one).expect(201)
             try await generate("y", Self.secret, kms, other).expect(201)
             for (group, status) in [(other.group, 409), (empty.group, 200)] {
-                try await kms.ask(.patch, "/sys/v1/apps/\(one.id)", #"{"add_groups":["\#(group)"]}"#, as: kms.administrator())
-                    .expect(status)
+                try await kms.ask(
+                    .patch, "/sys/v1/apps/\(one.id)", #"{"add_groups":["\#(group)"]}"#, as: kms.administrator()
+                )
+                .expect(status)
             }
         }
     }

@@ -14,7 +14,8 @@ struct ServiceCredentialTests {
     private func ask(_ kms: TestKMS, as app: TestKMS.TestApp, id: String = id, keys: String = #""mail""#) async throws
         -> TestKMS.Answer
     {
-        try await kms.ask(.post, ServiceScope.path, #"{"id":"\#(id)","service":"postfix","keys":[\#(keys)]}"#, as: app.authorization)
+        try await kms.ask(
+            .post, ServiceScope.path, #"{"id":"\#(id)","service":"postfix","keys":[\#(keys)]}"#, as: app.authorization)
     }
 
     private func derive(_ kms: TestKMS, from app: TestKMS.TestApp, id: String = id) async throws -> TestKMS.TestApp {
@@ -31,11 +32,15 @@ struct ServiceCredentialTests {
             let other = try await kms.signingKey("mail2", app)
             let basic = try await derive(kms, from: app)
             let body = #"{"name":"mail","obj_type":"EC","elliptic_curve":"NistP256"}"#
-            let new = try #require(try await kms.ask(.post, "/crypto/v1/keys/rekey", body, as: app.authorization).json(Sobject.self).kid)
+            let new = try #require(
+                try await kms.ask(.post, "/crypto/v1/keys/rekey", body, as: app.authorization).json(Sobject.self).kid)
             for service in [basic, try await kms.session(of: basic)] {
-                #expect(try await [kms.signs(old, as: service), kms.signs(new, as: service), kms.signs(other, as: service)] == [true, true, false])
+                #expect(
+                    try await [kms.signs(old, as: service), kms.signs(new, as: service), kms.signs(other, as: service)]
+                        == [true, true, false])
                 for query in ["", "?fold=true"] {
-                    let listed = try await kms.ask(.get, "/crypto/v1/keys" + query, as: service.authorization).json([Sobject].self)
+                    let listed = try await kms.ask(.get, "/crypto/v1/keys" + query, as: service.authorization).json(
+                        [Sobject].self)
                     #expect(Set(listed.map(\.kid)) == [old, new])
                 }
             }
@@ -50,15 +55,20 @@ struct ServiceCredentialTests {
             let kid = try await kms.signingKey("mail", app)
             let service = try await derive(kms, from: app)
             var open: Set<String> = []
-            for (path, methods) in Routes.table(for: kms.core).methods where !["/session", "/totp/"].contains(where: path.contains) {
+            for (path, methods) in Routes.table(for: kms.core).methods
+            where !["/session", "/totp/"].contains(where: path.contains) {
                 for method in methods {
                     let concrete = path.replacing(":kid", with: kid).replacing(":id", with: app.id)
-                    let status = try await kms.ask(method, concrete, method == .get ? nil : "{}", as: service.authorization).status
+                    let status = try await kms.ask(
+                        method, concrete, method == .get ? nil : "{}", as: service.authorization
+                    ).status
                     let isPublic = try await kms.ask(method, concrete, method == .get ? nil : "{}").status != 401
                     if ![401, 403].contains(status), !isPublic { open.insert("\(method) \(path)") }
                 }
             }
-            let others = open.filter { !$0.hasSuffix("/sign") && !$0.hasSuffix("/verify") && !$0.hasPrefix("GET /sys/v1/accounts") }
+            let others = open.filter {
+                !$0.hasSuffix("/sign") && !$0.hasSuffix("/verify") && !$0.hasPrefix("GET /sys/v1/accounts")
+            }
             #expect(others == ["GET /crypto/v1/keys", "GET /crypto/v1/keys/:kid", "POST /crypto/v1/keys/info"])
         }
     }
@@ -91,7 +101,9 @@ struct ServiceCredentialTests {
             let kept = try await derive(kms, from: app, id: Self.id.dropLast() + "2")
             let session = try await kms.session(of: ended)
             try await kms.ask(.delete, "\(ServiceScope.path)/\(Self.id)", as: app.authorization).expect(204)
-            for caller in [session] + Array(repeating: ended, count: 12) { #expect(try await !kms.signs(kid, as: caller)) }
+            for caller in [session] + Array(repeating: ended, count: 12) {
+                #expect(try await !kms.signs(kid, as: caller))
+            }
             #expect(try await [kms.signs(kid, as: app), kms.signs(kid, as: kept)] == [true, true])
             try await ask(kms, as: app).expect(409, "has ended")
             made = (backup, kid, ended, kept)

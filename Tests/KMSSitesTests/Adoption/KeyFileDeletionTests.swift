@@ -44,7 +44,9 @@ struct KeyFileDeletionTests {
         Case("mail.conf appears to use it. See `kmsctl help service add`. If the file is not used, add --allow-used") {
             try $0.write("key = " + $0.path("a.key"), to: "/etc/mail.conf")
         },
-        Case("postgresql.auto.conf appears to use it. See `kmsctl help service add`. If the file is not used, add --allow-used") {
+        Case(
+            "postgresql.auto.conf appears to use it. See `kmsctl help service add`. If the file is not used, add --allow-used"
+        ) {
             try $0.write("data_directory = '\($0.path("/data"))'", to: "/etc/postgresql/15/main/postgresql.conf")
             try $0.write("ssl_key_file = '\($0.path("a.key"))'", to: "/data/postgresql.auto.conf")
         },

@@ -40,7 +40,8 @@ struct FindingKindTests {
         // and test_service.py.
         #expect(
             Set(FindingKind.allCases.filter { $0.row.level != .ok }).subtracting(tables.joined()) == [
-                .statusFailed, .nginxAdvice, .keyOnDisk, .serviceStopped, .servicePending, .servicePaused, .credentialShared,
+                .statusFailed, .nginxAdvice, .keyOnDisk, .serviceStopped, .servicePending, .servicePaused,
+                .credentialShared,
             ])
     }
 }

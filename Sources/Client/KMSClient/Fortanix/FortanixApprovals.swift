@@ -72,7 +72,8 @@ final class FortanixApprovals: Sendable {
             error.kind = .forbidden
             error.cause = .notApproved
             error.remedy =
-                error.remedy ?? "Deny any request of this call that `kmsctl approval list` shows, and run the program again."
+                error.remedy
+                ?? "Deny any request of this call that `kmsctl approval list` shows, and run the program again."
             refusals.withLock { [error] refusals in
                 refusals = refusals.filter { !$0.value.until.isOver }
                 refusals[hash] = (error, Deadline(milliseconds: 2_000))
@@ -175,7 +176,8 @@ final class FortanixApprovals: Sendable {
         if ticket.status == "PENDING" { return nil }
         guard ticket.status != "DENIED" else {
             throw BackendError(
-                .forbidden, "\(name) was denied", cause: .notApproved, remedy: "`kmsctl approval show \(ticket.id)` names the approver.")
+                .forbidden, "\(name) was denied", cause: .notApproved,
+                remedy: "`kmsctl approval show \(ticket.id)` names the approver.")
         }
         let result: Result = try ask(.post, path + "/result", name, on: session)
         var body: [UInt8] = []

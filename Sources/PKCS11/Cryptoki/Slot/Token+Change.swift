@@ -123,7 +123,8 @@ extension Token {
             do throws(BackendError) {
                 refresh(try backend.update(key, changes, deadline: self.deadline()))
             } catch {
-                Log.warning("the private key is deleted, but its public key keeps the pair's attributes: \(error.message)")
+                Log.warning(
+                    "the private key is deleted, but its public key keeps the pair's attributes: \(error.message)")
                 store.remove(key)
             }
         default:
@@ -197,7 +198,9 @@ extension Token {
             copy.operations = KeyOperations(copy.operations.values.intersection([.verify, .encrypt, .wrapKey]))
         }
         // Java copies only the private key of its pair, and deletes only that.
-        if object.objectClass == CKO_PRIVATE_KEY { copy.attributes[KeyPairObjects.impliedPublicKey] = Array("true".utf8) }
+        if object.objectClass == CKO_PRIVATE_KEY {
+            copy.attributes[KeyPairObjects.impliedPublicKey] = Array("true".utf8)
+        }
         var specification = KeySpecification(name: nil, type: copy.type, operations: copy.operations)
         specification.bits = copy.bits
         specification.curve = copy.curve

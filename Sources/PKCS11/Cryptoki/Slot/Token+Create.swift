@@ -241,7 +241,8 @@ enum KeyName {
             var now = timespec()
             clock_gettime(CLOCK_REALTIME, &now)
             let time = UInt64(truncatingIfNeeded: now.tv_sec) << 32 | UInt64(truncatingIfNeeded: now.tv_nsec) << 2
-            let suffix = try Hex.text(withUnsafeBytes(of: time.bigEndian) { Array($0.prefix(6)) } + Random.bytes(2, in: context))
+            let suffix = try Hex.text(
+                withUnsafeBytes(of: time.bigEndian) { Array($0.prefix(6)) } + Random.bytes(2, in: context))
             return KeyName.of(label).map { "\($0) \(suffix)" } ?? "pkcs11-\(suffix)"
         } catch {
             throw BackendError(.unavailable, error.description)

@@ -16,7 +16,8 @@ extension AdminClient: ServiceCredentialIssuer {
     package func deriveCredential(for scope: ServiceScope) throws -> Secret? {
         try ifFleetIsKnown {
             let doing = "deriving the credential of \(scope.service)"
-            return Secret(try send(.post, ServiceScope.path, body: scope, doing: doing, as: ServiceScope.Issued.self).api_key)
+            return Secret(
+                try send(.post, ServiceScope.path, body: scope, doing: doing, as: ServiceScope.Issued.self).api_key)
         }
     }
 

@@ -13,7 +13,8 @@ extension AdminClient {
         for (name, key) in zip(names, keys) where name == key.name && !key.isDeleted {
             guard let holder = try keyHidden(by: key) else { continue }
             throw CommandFailure(
-                .input, "\"\(name)\" names a certificate or public key, and is also the label of the key \"\(holder.name ?? "")\"",
+                .input,
+                "\"\(name)\" names a certificate or public key, and is also the label of the key \"\(holder.name ?? "")\"",
                 remedy: "Specify that key's name, or the first object's ID: \(key.keyID.text).")
         }
         var lineage = KeyLineage(keys)

@@ -81,7 +81,9 @@ extension Diagnosis {
                 .list, slot: slot.label, subject: first.name,
                 "these keys have the same \(kind), which selects only the first: "
                     + Output.firstFew([first.name] + hidden.map(\.name)),
-                remedy: "Delete those that you do not need. To give one its own, run \(unlock)`\(change)` as an app that may manage keys.")
+                remedy:
+                    "Delete those that you do not need. To give one its own, run \(unlock)`\(change)` as an app that may manage keys."
+            )
         }
     }
 

@@ -38,8 +38,6 @@ package struct NginxProcess {
     /// When the master process started, and read the module's settings.
     var startTime: Double? { ProcessStatus.startTime(ofOldest: [String(pid)]) }
 
-    
-
     /// The libraries that it runs, but that were replaced or deleted since. Only its own user and root can tell.
     package var replacedLibraries: [String] {
         mappedLibraries.filter { $0.hasSuffix(Self.deletedSuffix) }.map {

@@ -23,9 +23,11 @@ struct OwnCredential {
     init(of slot: SharedSettings.Slot, file path: String) throws {
         self.slot = slot
         let isJSON = slot.settings.backend == "google"
-        content = try isJSON ? InputFile.read(path, what: "the credential").text() : APIKey.file(path, for: slot.settings)
+        content =
+            try isJSON ? InputFile.read(path, what: "the credential").text() : APIKey.file(path, for: slot.settings)
         guard slot.settings.backend != "azure" || azureParts.count == 3 else {
-            throw CommandFailure(.input, "\(path) has no Azure credential", remedy: "Write it as TENANT_ID:CLIENT_ID:SECRET.")
+            throw CommandFailure(
+                .input, "\(path) has no Azure credential", remedy: "Write it as TENANT_ID:CLIENT_ID:SECRET.")
         }
     }
 
@@ -37,7 +39,10 @@ struct OwnCredential {
     func lines(naming file: String) -> [String] {
         switch slot.settings.backend {
         case "openbao":
-            return ["auth = \"approle\"", "auth_mount = " + ServerFile.quoted(slot.appRoleMount), SharedSettings.keyLine(file)]
+            return [
+                "auth = \"approle\"", "auth_mount = " + ServerFile.quoted(slot.appRoleMount),
+                SharedSettings.keyLine(file),
+            ]
         case "google": return ["credentials_file = " + ServerFile.quoted(file)]
         case "azure":
             return zip(["tenant_id", "client_id", "client_secret"], azureParts.prefix(2) + ["file:" + file]).map {
@@ -88,7 +93,8 @@ extension SharedSettings.Slot {
         let names = keys.joined(separator: ", ")
         let steps =
             switch settings.backend {
-            case "openbao": ["As the administrator, run these commands:"] + openBaoCommands(name, keys, file).map { "`\($0)`" }
+            case "openbao":
+                ["As the administrator, run these commands:"] + openBaoCommands(name, keys, file).map { "`\($0)`" }
             case "aws":
                 [
                     "Create an IAM user with only kms:DescribeKey, kms:GetPublicKey and kms:Sign for \(names).",
@@ -112,8 +118,11 @@ extension SharedSettings.Slot {
             }
         let isFirst = service.slot.map { $0 == label } ?? (number == 0)
         let argument = (isFirst ? file : "\(label)=\(file)").shellWord
-        let reason = "It needs a credential of its own, because this server's also signs with \(Output.firstFew(further))."
-        return [reason] + steps + ["Move that file here, and add --credential-file \(argument) to your `kmsctl service add`."]
+        let reason =
+            "It needs a credential of its own, because this server's also signs with \(Output.firstFew(further))."
+        return [reason] + steps + [
+            "Move that file here, and add --credential-file \(argument) to your `kmsctl service add`."
+        ]
     }
 
     private func openBaoCommands(_ name: String, _ keys: [String], _ file: String) -> [String] {
@@ -121,7 +130,10 @@ extension SharedSettings.Slot {
         let bao = own.namespace.map { "BAO_NAMESPACE=\($0.shellWord) bao" } ?? "bao"
         let paths =
             keys.flatMap { [("\(own.mount)/keys/\($0)", "read"), ("\(own.mount)/sign/\($0)", "update")] }
-            + [("auth/token/lookup-self", "read"), ("auth/token/renew-self", "update"), ("auth/token/revoke-self", "update")]
+            + [
+                ("auth/token/lookup-self", "read"), ("auth/token/renew-self", "update"),
+                ("auth/token/revoke-self", "update"),
+            ]
         let policy = paths.map { "path \(ServerFile.quoted($0)) { capabilities = [\"\($1)\"] }" }.joined(separator: " ")
         let role = "auth/\(appRoleMount)/role/\(name)"
         return [

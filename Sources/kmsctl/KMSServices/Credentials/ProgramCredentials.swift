@@ -39,7 +39,9 @@ struct ProgramCredentials {
             var credential = Credential(source: source, slot: slot.label)
             credential.origin = slot.apiKey?.digest
             credential.content = content?.digest
-            if let last = server.state.credentials[slot.fileName], content == present, source == last.source, source.isDerived {
+            if let last = server.state.credentials[slot.fileName], content == present, source == last.source,
+                source.isDerived
+            {
                 credential = last
             }
             noteExposure(of: slot, present: present, replacement: content)
@@ -56,7 +58,9 @@ struct ProgramCredentials {
     }
 
     private func noteExposure(of slot: Slot, present: Secret?, replacement: Secret?) {
-        guard let service = server.services.first, (try? service.account.user) != 0, let key = slot.apiKey else { return }
+        guard let service = server.services.first, (try? service.account.user) != 0, let key = slot.apiKey else {
+            return
+        }
         let isInSettings = Secret.content(of: service.settingsFile)?.text.contains(key.text) == true
         // Only release 0.6.0 has given a copy to the user's group.
         let isLeaked = isInSettings || (present == key && (replacement != key || server.state.sites.isEmpty))
@@ -64,7 +68,9 @@ struct ProgramCredentials {
         Output.note(slot.exposure(to: service).sentence)
     }
 
-    private func choose(for sites: [InstalledSite], in slot: Slot, present: Secret?) throws -> (Credential.Source, Secret?) {
+    private func choose(for sites: [InstalledSite], in slot: Slot, present: Secret?) throws -> (
+        Credential.Source, Secret?
+    ) {
         if PrivateFile.exists(slot.ownFile(in: server.folder)) {
             return (.own, try OwnCredential(of: slot, in: server.folder).fileContent)
         }
@@ -79,7 +85,9 @@ struct ProgramCredentials {
             }
             let further = try Self.furtherKeys(besides: keys, view, among: observer.machine.installations, slot)
             // A program that has the machine's credential must keep it until it gets another.
-            let hasShared = last.map { $0.source.isShared } ?? (server.state.sites.isEmpty && PrivateFile.exists(server.folder + "/kms-pkcs11.conf"))
+            let hasShared =
+                last.map { $0.source.isShared }
+                ?? (server.state.sites.isEmpty && PrivateFile.exists(server.folder + "/kms-pkcs11.conf"))
             guard further.isEmpty || hasShared else { return (.lacking(furtherKeys: further), nil) }
             return (.shared(furtherKeys: further), slot.apiKey)
         } catch let failure as CommandFailure where failure.endsRun {
@@ -98,13 +106,16 @@ struct ProgramCredentials {
             let leader = site.service.flatMap { server.programs.leader($0.stem) }
             var chains = [site.certificateFile, leader?.certificateFile].compactMap { try? $0.map(observer.chain) }
             if let key = site.key, let store = site.store, let own = observer.slot(of: site) {
-                let stored = try? store.chainFile == nil ? own.chain(of: key, installed: chains.first) : store.current(key, own.kms())
+                let stored =
+                    try? store.chainFile == nil
+                    ? own.chain(of: key, installed: chains.first) : store.current(key, own.kms())
                 chains += [stored].compactMap(\.self)
                 names.insert(stored?.keyName)
             }
             names.insert(site.key)
             for case let file? in [site.keyFile, leader?.keyFile] {
-                names.insert(KeyFileKind.referenceURI(inFile: file).flatMap { ReferenceURI($0).keyName(expected: site.key) })
+                names.insert(
+                    KeyFileKind.referenceURI(inFile: file).flatMap { ReferenceURI($0).keyName(expected: site.key) })
             }
             guard let view, view !== observer.slot(of: site) else { continue }
             for chain in chains { names.insert(try view.version(of: site.key ?? "", for: chain).map(view.kms().name)) }
@@ -140,7 +151,8 @@ struct ProgramCredentials {
             return (.derived(scope, host: ServerReport.hostName), credential)
         }
         if let last, case .derived(let old, ServerReport.hostName) = last.source {
-            if let present, last.content == present.digest, last.origin == slot.apiKey?.digest, keys.isSubset(of: old.keys),
+            if let present, last.content == present.digest, last.origin == slot.apiKey?.digest,
+                keys.isSubset(of: old.keys),
                 try issuer.accepts(present)
             {
                 return (last.source, present)
@@ -164,7 +176,8 @@ struct ProgramCredentials {
 
     static func end(_ state: inout ProgramState, _ observer: Observer) throws {
         while let ending = state.endings.last {
-            try (observer.slot(labeled: ending.slot)?.kms() as? any ServiceCredentialIssuer)?.endCredential(withID: ending.id)
+            try (observer.slot(labeled: ending.slot)?.kms() as? any ServiceCredentialIssuer)?.endCredential(
+                withID: ending.id)
             state.endings.removeLast()
         }
     }

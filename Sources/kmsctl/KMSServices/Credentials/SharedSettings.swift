@@ -36,7 +36,8 @@ package struct SharedSettings {
     /// The settings that choose or hold a credential, besides `api_key`.
     private static var credentialNames: Set<Substring> {
         [
-            "app_id", "auth", "auth_role", "auth_mount", "jwt_file", "profile", "tenant_id", "client_id", "client_secret",
+            "app_id", "auth", "auth_role", "auth_mount", "jwt_file", "profile", "tenant_id", "client_id",
+            "client_secret",
             "client_certificate", "client_certificate_password", "federated_token_file", "managed_identity",
             "credentials_file", "metadata_server",
         ]
@@ -118,7 +119,8 @@ package struct SharedSettings {
         }
         let hasSecret = all.contains { line in
             let name = Self.name(of: line[...])
-            return (name == "proxy" && line.contains("@")) || name == "client_secret" || name == "client_certificate_password"
+            return (name == "proxy" && line.contains("@")) || name == "client_secret"
+                || name == "client_certificate_password"
         }
         return (result, hasSecret)
     }
@@ -150,7 +152,8 @@ package struct SharedSettings {
     private func withAbsolutePath(_ line: Substring) -> String {
         let name = Self.name(of: line)
         guard name.hasSuffix("_file") || name.hasSuffix("_dir") || name == "certificates",
-            let value = line.split(separator: "=", maxSplits: 1).last, let quote = value.firstIndex(where: "\"'".contains),
+            let value = line.split(separator: "=", maxSplits: 1).last,
+            let quote = value.firstIndex(where: "\"'".contains),
             value[quote...].dropFirst().first != "/"
         else { return String(line) }
         return line[...quote] + home + "/" + line[quote...].dropFirst()

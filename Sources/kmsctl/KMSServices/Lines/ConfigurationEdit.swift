@@ -32,7 +32,8 @@ package struct ConfigurationEdit: Encodable, Hashable {
     }
 
     var text: [String] {
-        let name = old?.split { $0.isWhitespace || $0 == "=" }.first { $0 != "-o" && $0 != "{" }.map { " (\($0))" } ?? ""
+        let name =
+            old?.split { $0.isWhitespace || $0 == "=" }.first { $0 != "-o" && $0 != "{" }.map { " (\($0))" } ?? ""
         let count = old?.count(where: \.isNewline) ?? 0
         let place = line.map { count == 0 ? "line \($0)" : "lines \($0) to \($0 + count)" } ?? ""
         let head =

@@ -41,7 +41,8 @@ extension EditPlan {
     var apache: [ConfigurationEdit] {
         guard !certificates.isEmpty else {
             let lines = ["SSLCertificateFile " + certificate, "SSLCertificateKeyFile " + key]
-            return [ConfigurationEdit(.add, "the site's VirtualHost, without SSLCertificateChainFile", lines)] + cipherAdvice
+            return [ConfigurationEdit(.add, "the site's VirtualHost, without SSLCertificateChainFile", lines)]
+                + cipherAdvice
         }
         let blocks = Set(certificates.map(\.line.block))
         let chainFiles = configuration.lines.filter { $0.sets("SSLCertificateChainFile") && blocks.contains($0.block) }
@@ -66,14 +67,19 @@ extension EditPlan {
         var edits = replacements()
         // Without these lines, a cluster reads server.crt and server.key.
         for root in clusters where !mentions.contains(where: { $0.line.root == root }) {
-            edits += ["ssl = on", "ssl_cert_file = '\(certificate)'", "ssl_key_file = '\(key)'"].flatMap { setting($0, in: root) }
+            edits += ["ssl = on", "ssl_cert_file = '\(certificate)'", "ssl_key_file = '\(key)'"].flatMap {
+                setting($0, in: root)
+            }
         }
         let variables = service.variables.map { $0.replacing("=", with: " = '", maxReplacements: 1) + "'" }
-        return edits + clusters.flatMap { root -> [ConfigurationEdit] in
-            let file = Path.parent(of: root) + "/environment"
-            guard PrivateFile.exists(file) else { return [ConfigurationEdit(.add, "its environment", service.variables)] }
-            return appending(variables, to: file, unlessIn: ProgramConfiguration(roots: [file]))
-        }
+        return edits
+            + clusters.flatMap { root -> [ConfigurationEdit] in
+                let file = Path.parent(of: root) + "/environment"
+                guard PrivateFile.exists(file) else {
+                    return [ConfigurationEdit(.add, "its environment", service.variables)]
+                }
+                return appending(variables, to: file, unlessIn: ProgramConfiguration(roots: [file]))
+            }
     }
 
     var dovecot: [ConfigurationEdit] {
@@ -94,7 +100,8 @@ extension EditPlan {
         let variables =
             isOld
             ? ["import_environment = $import_environment " + service.variables.joined(separator: " ")]
-            : ["import_environment {"] + service.variables.map { "  " + $0.replacing("=", with: " = ", maxReplacements: 1) } + ["}"]
+            : ["import_environment {"]
+                + service.variables.map { "  " + $0.replacing("=", with: " = ", maxReplacements: 1) } + ["}"]
         // A login process reaches the KMS only outside its chroot.
         let logins = ["imap", "pop3", "submission", "managesieve"].map { $0 + "-login" }.filter { login in
             ["/usr/lib", "/usr/libexec"].contains { Subprocess.isProgram("\($0)/dovecot/\(login)") }
@@ -103,12 +110,15 @@ extension EditPlan {
             + logins.compactMap { login in
                 let blocks = configuration.lines.filter { $0.words == ["service", login] }.map(\.block)
                 let chroot = configuration.lines.last { blocks.contains($0.block) && $0.sets("chroot") }
-                return chroot?.words.count == 1 ? nil : ConfigurationEdit(.append, root, ["service \(login) {", "  chroot =", "}"])
+                return chroot?.words.count == 1
+                    ? nil : ConfigurationEdit(.append, root, ["service \(login) {", "  chroot =", "}"])
             }
     }
 
     /// Lines that pass the variables.
-    private func appending(_ lines: [String], to file: String, unlessIn present: ProgramConfiguration) -> [ConfigurationEdit] {
+    private func appending(_ lines: [String], to file: String, unlessIn present: ProgramConfiguration)
+        -> [ConfigurationEdit]
+    {
         let paths = [service.opensslFile, service.settingsFile]
         let old = present.lines.filter { $0.words.contains(where: paths.contains) }
         guard Set(old.flatMap(\.words)).isSuperset(of: paths) else { return [ConfigurationEdit(.append, file, lines)] }
@@ -131,15 +141,18 @@ extension EditPlan {
         var folders = mentions.map { Path.parent(of: $0.line.root) }.unique
         if folders.isEmpty {
             folders = [Postfix.folder]
-            edits = ["smtpd_tls_cert_file = " + certificate, "smtpd_tls_key_file = " + key, "smtpd_tls_chain_files ="].flatMap {
-                setting($0, in: Postfix.folder + "/main.cf")
-            }
+            edits = ["smtpd_tls_cert_file = " + certificate, "smtpd_tls_key_file = " + key, "smtpd_tls_chain_files ="]
+                .flatMap {
+                    setting($0, in: Postfix.folder + "/main.cf")
+                }
         }
         for folder in folders {
             func add(_ words: [String], to name: String, separator: String) {
                 let present = Postfix.value(of: name, in: folder, expanded: false).split(whereSeparator: \.isWhitespace)
-                let missing = words.filter { word in !present.contains { $0.split(separator: ",").contains(word[...]) } }
-                let value = ([present.joined(separator: " ")] + missing).filter { !$0.isEmpty }.joined(separator: separator)
+                let missing = words.filter { word in !present.contains { $0.split(separator: ",").contains(word[...]) }
+                }
+                let value = ([present.joined(separator: " ")] + missing).filter { !$0.isEmpty }.joined(
+                    separator: separator)
                 edits += setting("\(name) = \(value)", in: folder + "/main.cf")
             }
             add(service.variables, to: "import_environment", separator: " ")
@@ -152,7 +165,9 @@ extension EditPlan {
         }
         // A list of chain files overrides the lines that it now replaces.
         return edits.reversed().reduce(into: []) { kept, edit in
-            let isSuperseded = edit.action == .replace && kept.contains { ($0.action, $0.file, $0.line) == (.replace, edit.file, edit.line) }
+            let isSuperseded =
+                edit.action == .replace
+                && kept.contains { ($0.action, $0.file, $0.line) == (.replace, edit.file, edit.line) }
             if !isSuperseded, !kept.contains(edit) { kept.insert(edit, at: 0) }
         }
     }

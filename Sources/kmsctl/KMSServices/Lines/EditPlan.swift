@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
-
 import KMSChains
 import KMSServing
 import KMSSupport
@@ -19,8 +18,6 @@ struct EditPlan {
         let path: String
         let isKey: Bool
     }
-
-    
 
     let service: Service
     let chain: CertificateChain
@@ -51,7 +48,9 @@ struct EditPlan {
         let keys = Set(chains.filter(isOfSite).map(\.publicKeyInfo) + [chain.publicKeyInfo])
         func isOwn(_ path: String) -> Bool { contents[path]?.realPath == own }
         func hasCertificate(_ path: String) -> Bool { isOwn(path) || contents[path]?.chain.map(isOfSite) == true }
-        func hasKey(_ path: String) -> Bool { isOwn(path) || contents[path]?.keys.contains(where: keys.contains) == true }
+        func hasKey(_ path: String) -> Bool {
+            isOwn(path) || contents[path]?.keys.contains(where: keys.contains) == true
+        }
         mentions = files.mentions.filter { hasCertificate($0.path) || hasKey($0.path) }.map {
             let isKey = $0.setting.lowercased().contains("key") && !$0.setting.contains("/") || !hasCertificate($0.path)
             return Mention(line: $0.line, word: $0.word, setting: $0.setting, path: $0.path, isKey: isKey)
@@ -74,7 +73,9 @@ struct EditPlan {
     var defect: String? {
         guard !mentions.isEmpty, let edits = service.known?.edits(self) else { return nil }
         for edit in edits where [.replace, .append].contains(edit.action) {
-            func adds(_ path: String) -> Bool { edit.lines.contains { $0.contains(path) } && edit.old?.contains(path) != true }
+            func adds(_ path: String) -> Bool {
+                edit.lines.contains { $0.contains(path) } && edit.old?.contains(path) != true
+            }
             if adds(service.opensslFile) || adds(service.settingsFile) {
                 return "\(edit.file) no longer passes kmsctl's variables to \(service.program)"
             }
@@ -111,7 +112,8 @@ struct EditPlan {
             mention.setting.lowercased().hasSuffix("certificatefile")
             ? mention.setting.dropLast("File".count) + "KeyFile" : mention.setting.replacing("cert", with: "key")
         guard setting != mention.setting, !mention.setting.contains("/") else { return nil }
-        var text = mention.line.text.replacingWord(mention.word, with: service.keyPath).replacing(mention.setting, with: setting, maxReplacements: 1)
+        var text = mention.line.text.replacingWord(mention.word, with: service.keyPath).replacing(
+            mention.setting, with: setting, maxReplacements: 1)
         if mention.line.file.fileName == "master.cf" { text = "  -o \(setting)=\(service.keyPath)" }
         let old = configuration.lines.last { $0.block == mention.line.block && $0.words.prefix(2).contains(setting) }
         return ConfigurationEdit(old == nil ? .insert : .replace, at: old ?? mention.line, [text])
@@ -121,7 +123,8 @@ struct EditPlan {
     func setting(_ text: String, in root: String) -> [ConfigurationEdit] {
         let name = String(text.prefix { !$0.isWhitespace })
         let old = configuration.lines.filter { $0.root == root && $0.sets(name) }
-        return old.isEmpty ? [ConfigurationEdit(.append, root, [text])] : old.map { ConfigurationEdit(.replace, at: $0, [text]) }
+        return old.isEmpty
+            ? [ConfigurationEdit(.append, root, [text])] : old.map { ConfigurationEdit(.replace, at: $0, [text]) }
     }
 
     /// Takes RSA key exchange out of the ciphers of each block that has the site, and allows nothing new.
@@ -130,7 +133,9 @@ struct EditPlan {
     func cipherEdits(_ name: String, inherits: Bool, fallback: String) -> [ConfigurationEdit] {
         guard acceptsRSAKeyExchange else { return [] }
         func excluding(_ text: String) -> String {
-            guard !text.contains("!kRSA"), let last = text.lastIndex(where: { !$0.isWhitespace && $0 != "\"" }) else { return text }
+            guard !text.contains("!kRSA"), let last = text.lastIndex(where: { !$0.isWhitespace && $0 != "\"" }) else {
+                return text
+            }
             return text[...last] + ":!kRSA" + text[last...].dropFirst()
         }
         let lists = configuration.lines.filter { $0.sets(name) && !$0.words.contains("TLSv1.3") }
@@ -140,7 +145,8 @@ struct EditPlan {
             }
             let general = lists.last { inherits && !$0.isNested && $0.root == mention.line.root }
             let text = general.map { String($0.text.drop(while: \.isWhitespace)) } ?? "\(name) \(fallback)"
-            return ConfigurationEdit(.insert, at: mention.line, [mention.line.text.prefix(while: \.isWhitespace) + excluding(text)])
+            return ConfigurationEdit(
+                .insert, at: mention.line, [mention.line.text.prefix(while: \.isWhitespace) + excluding(text)])
         }.unique
     }
 }
@@ -148,7 +154,9 @@ struct EditPlan {
 extension String {
     /// A longer path that contains the word stays as it is.
     fileprivate func replacingWord(_ word: String, with new: String) -> String {
-        func isBorder(_ character: Character?) -> Bool { character.map { $0.isWhitespace || "\"'=<,".contains($0) } ?? true }
+        func isBorder(_ character: Character?) -> Bool {
+            character.map { $0.isWhitespace || "\"'=<,".contains($0) } ?? true
+        }
         var text = self
         for range in ranges(of: word).reversed()
         where isBorder(self[..<range.lowerBound].last) && isBorder(self[range.upperBound...].first) {

@@ -10,7 +10,10 @@ package enum Postfix {
     /// Empty if Postfix is not installed.
     static func value(of setting: String, in folder: String = folder, expanded: Bool = true) -> String {
         let result = try? Subprocess.capture(
-            ["/bin/sh", "-c", "exec /usr/sbin/postconf \"$@\" 2>/dev/null", "sh", "-c", folder, expanded ? "-hx" : "-h", setting],
+            [
+                "/bin/sh", "-c", "exec /usr/sbin/postconf \"$@\" 2>/dev/null", "sh", "-c", folder,
+                expanded ? "-hx" : "-h", setting,
+            ],
             environment: .basic)
         return result?.failure == nil ? result?.output ?? "" : ""
     }
@@ -24,10 +27,12 @@ package enum Postfix {
         guard PrivateFile.exists(folder + "/main.cf") else { return [] }
         let tables = list("tls_server_sni_maps")
         // A parent domain with a leading dot matches too.
-        let keys = names.flatMap { name in [name] + (name.firstIndex(of: ".").map { [String(name[$0...])] } ?? []) }.unique
+        let keys = names.flatMap { name in [name] + (name.firstIndex(of: ".").map { [String(name[$0...])] } ?? []) }
+            .unique
         return tables.flatMap { table in
             keys.filter { !$0.hasPrefix("-") }.compactMap { name in
-                let result = try? Subprocess.capture(["/usr/sbin/postmap", "-F", "-q", name, table], environment: .basic)
+                let result = try? Subprocess.capture(
+                    ["/usr/sbin/postmap", "-F", "-q", name, table], environment: .basic)
                 return result.flatMap { $0.failure == nil ? (table, name, Secret($0.output)) : nil }
             }
         }
@@ -42,10 +47,14 @@ package enum Postfix {
                     "Take that name out of the table, and reload Postfix. Its default certificate must then have the name: `kmsctl site add DEFAULT_SITE \(host.shellWord)`. Or keep this site's key file and renewal."
             )
         }
-        let keys = list("smtpd_tls_chain_files").compactMap(Secret.content).map { $0.text.ranges(of: "PRIVATE KEY-----").count / 2 }
+        let keys = list("smtpd_tls_chain_files").compactMap(Secret.content).map {
+            $0.text.ranges(of: "PRIVATE KEY-----").count / 2
+        }
         guard keys.reduce(0, +) > 1 else { return }
         throw CommandFailure(
             .refused, "smtpd_tls_chain_files has several keys, and cannot have a key reference",
-            remedy: "Name them in smtpd_tls_cert_file, smtpd_tls_eccert_file and their key settings instead, and reload Postfix.")
+            remedy:
+                "Name them in smtpd_tls_cert_file, smtpd_tls_eccert_file and their key settings instead, and reload Postfix."
+        )
     }
 }

@@ -54,7 +54,9 @@ struct ProgramConfiguration {
     static func files(of processes: Set<pid_t>) -> [String] {
         processes.sorted().prefix(8).flatMap { pid -> [String] in
             let arguments = ProcessStatus.arguments(of: pid).map { String($0.trimmingPrefix("config_file=")) }
-            let folders = zip(arguments, arguments.dropFirst()).filter { $0.0 == "-f" }.flatMap { Path.matching($0.1 + "/*.cfg") }
+            let folders = zip(arguments, arguments.dropFirst()).filter { $0.0 == "-f" }.flatMap {
+                Path.matching($0.1 + "/*.cfg")
+            }
             return arguments.filter { $0.hasPrefix("/") && ($0.hasSuffix(".conf") || $0.hasSuffix(".cfg")) } + folders
         }
     }
@@ -68,12 +70,15 @@ struct ProgramConfiguration {
             let bare = text.drop(while: \.isWhitespace).lowercased()
             if bare.hasPrefix("</virtualhost") || bare.hasPrefix("}"), blocks.count > 1 { blocks.removeLast() }
             guard let first = words.first, lines.count < Self.maxLines else { continue }
-            let isEntry = bare.hasPrefix("listener ") || (file.fileName == "master.cf" && text.first?.isWhitespace == false)
+            let isEntry =
+                bare.hasPrefix("listener ") || (file.fileName == "master.cf" && text.first?.isWhitespace == false)
             if isEntry { blocks = Array(blocks.prefix(1)) }
             if isEntry || bare.hasPrefix("<virtualhost") || bare.last(where: { !$0.isWhitespace }) == "{" {
                 blocks.append(lines.count)
             }
-            if ["crt-base", "key-base", "data_directory"].contains(first) { bases = words.dropFirst().prefix(1) + bases }
+            if ["crt-base", "key-base", "data_directory"].contains(first) {
+                bases = words.dropFirst().prefix(1) + bases
+            }
             let line = Line(
                 file: file, number: number, text: text, words: words, root: root, block: blocks.last ?? 0,
                 isNested: blocks.count > 1, bases: (bases + [Path.parent(of: file)]).unique)
@@ -98,7 +103,8 @@ struct ProgramConfiguration {
     private static func logicalLines(of text: String, in file: String) -> [(number: Int, text: String)] {
         var result: [(number: Int, text: String)] = []
         for (index, line) in text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline).enumerated() {
-            let continues = file.fileName == "main.cf" && line.first?.isWhitespace == true && !line.allSatisfy(\.isWhitespace)
+            let continues =
+                file.fileName == "main.cf" && line.first?.isWhitespace == true && !line.allSatisfy(\.isWhitespace)
             if continues, !result.isEmpty {
                 result[result.count - 1].text += "\n" + line
             } else {

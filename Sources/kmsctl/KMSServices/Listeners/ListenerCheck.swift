@@ -3,7 +3,6 @@ import KMSAdmin
 import KMSChains
 import KMSServing
 import OpenSSLCrypto
-import OpenSSLCrypto
 
 /// What one handshake at a service's listener has shown.
 struct ListenerCheck {

@@ -125,7 +125,9 @@ extension TLSProbe {
         }
         var proxied = self
         proxied.usesProxyProtocol = true
-        let usual: [UInt16?: StartTLS] = [25: .smtp, 587: .smtp, 143: .imap, 110: .pop3, 4_190: .sieve, 5_432: .postgres]
+        let usual: [UInt16?: StartTLS] = [
+            25: .smtp, 587: .smtp, 143: .imap, 110: .pop3, 4_190: .sieve, 5_432: .postgres,
+        ]
         // A port that begins with TLS would never send a greeting.
         let first = protocols.filter { $0 == usual[address.port] }.map(upgraded)
         // Only PostgreSQL's dialog begins with the client, so the others wait in vain at any other port.

@@ -54,7 +54,9 @@ final class ShellProgramControl: ProgramControl {
         return Reload(hasNewWorkers: nil, deadline: Deadline(milliseconds: seconds * 1_000))
     }
 
-    func restart(unit: String) throws(Subprocess.Failure) { try run(["systemctl", "try-restart", "--", unit + ".service"]) }
+    func restart(unit: String) throws(Subprocess.Failure) {
+        try run(["systemctl", "try-restart", "--", unit + ".service"])
+    }
 
     private func run(_ command: [String]) throws(Subprocess.Failure) {
         // systemd's default limits for a stop and a start.

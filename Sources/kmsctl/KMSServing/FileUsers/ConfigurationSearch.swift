@@ -33,7 +33,8 @@ package struct ConfigurationSearch {
     /// - Parameter root: the prefix of the usual paths, such as /etc.
     /// - Parameter home: the directory of a server's configuration, which can be elsewhere.
     package mutating func run(
-        below root: String, home: String?, and folders: [String] = [], files: [String] = [], _ visit: (String, Finding) -> Void
+        below root: String, home: String?, and folders: [String] = [], files: [String] = [],
+        _ visit: (String, Finding) -> Void
     ) {
         var roots = ["/etc", "/usr/local/etc"].map { root + $0 }
         // A server with its own prefix has its neighbors there.

@@ -136,7 +136,11 @@ package struct FileUsers {
                 bases = bases.prefix(3) + [word]
                 let path = "\(word)/\(Self.alteredSettings)"
                 guard PrivateFile.exists(path) else { break }
-                if let altered = try? GivenFile(path: path) { read(altered.bytes, of: path, bases: [word]) } else { gaps.append(path) }
+                if let altered = try? GivenFile(path: path) {
+                    read(altered.bytes, of: path, bases: [word])
+                } else {
+                    gaps.append(path)
+                }
             default:
                 // Large lists of addresses have no letter.
                 guard setting == "crt" || word.utf8.contains(where: { $0 > UInt8(ascii: "9") }) || names.contains(word)

@@ -50,8 +50,6 @@ package struct SocketAddress: RawRepresentable, Hashable, Codable, Sendable {
         return status == 0 && source.dropFirst(4) == bytes.dropFirst(4)
     }
 
-    
-
     /// Whether a socket with NGINX's options cannot be bound to the address. The test does not listen.
     package var isInUse: Bool {
         let socket = openSocket(family: family, type: CInt(SOCK_STREAM.rawValue), protocol: 0)

@@ -147,8 +147,6 @@ package struct TLSProbe: Hashable, Codable, Sendable {
         return failure
     }
 
-    
-
     private static var systemError: String {
         errno == EAGAIN || errno == EINPROGRESS ? "timed out" : String(cString: strerror(errno))
     }

@@ -24,7 +24,9 @@ package enum KeyCopies {
         let originals = sites.flatMap(\.edits).filter { $0.digest != nil }.map(\.source).unique
         let entries = nginx.searchRoot.isEmpty ? Postfix.entries(for: sites.flatMap(\.hosts)) : []
         let tables = entries.filter { !digests.isDisjoint(with: keyDigests(in: $0.content.withBytes(Array.init))) }
-        return (find(digests, besides: originals, nginx).values.flatMap(\.self) + tables.map { "Postfix's table " + $0.table })
+        return
+            (find(digests, besides: originals, nginx).values.flatMap(\.self)
+            + tables.map { "Postfix's table " + $0.table })
             .unique.sorted()
     }
 
@@ -33,7 +35,10 @@ package enum KeyCopies {
         guard !digests.isEmpty else { return [:] }
         var copies: [String: [String]] = [:]
         var search = ConfigurationSearch(ignoring: originals)
-        search.run(below: nginx.searchRoot, home: nginx.home, and: originals.map(Path.parent).unique, files: ServiceProgram.keyFiles(below: nginx.searchRoot)) { file, finding in
+        search.run(
+            below: nginx.searchRoot, home: nginx.home, and: originals.map(Path.parent).unique,
+            files: ServiceProgram.keyFiles(below: nginx.searchRoot)
+        ) { file, finding in
             guard case .text(let bytes) = finding else { return }
             for digest in digests.intersection(keyDigests(in: bytes)) {
                 copies[digest, default: []].append(file.realPath)

@@ -132,10 +132,13 @@ package final class KeyFileDeletion: SiteChange {
         let machine = Machine(with: .readable(nginx), try MachineSettings(nil), programs: access)
         let scope = Survey.Scope(servers: { $0.label != nil }) { $0.filter { sites.contains($0.service?.stem ?? "") } }
         let survey = try Survey(machine, of: scope, .signature)
-        return survey.unreadable.map { (nil, CommandFailure(.refused, $0.cause.message + ".", remedy: $0.cause.remedy)) }
+        return survey.unreadable.map {
+            (nil, CommandFailure(.refused, $0.cause.message + ".", remedy: $0.cause.remedy))
+        }
             + survey.statuses.compactMap { status in
                 guard let service = status.site.service, !status.laggingAddresses.isEmpty else { return nil }
-                let cause = "\(service.program) has not moved to the KMS at \(Output.firstFew(status.laggingAddresses))."
+                let cause =
+                    "\(service.program) has not moved to the KMS at \(Output.firstFew(status.laggingAddresses))."
                 return (service.stem, CommandFailure(.refused, cause, remedy: "See `kmsctl service list`."))
             }
     }

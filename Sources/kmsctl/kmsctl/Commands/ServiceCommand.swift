@@ -42,7 +42,8 @@ struct ServiceCommand: ParsableCommand {
         var serverFile: String?
         @Option(
             help: ArgumentHelp(
-                "One place where the program serves TLS. kmsctl finds its others. Default: a port that it listens on.", valueName: "[host:]port"))
+                "One place where the program serves TLS. kmsctl finds its others. Default: a port that it listens on.",
+                valueName: "[host:]port"))
         var address: String?
         @Option(
             name: .customLong("starttls"), help: ArgumentHelp("What it speaks there before TLS.", valueName: "protocol")
@@ -50,7 +51,8 @@ struct ServiceCommand: ParsableCommand {
         var startTLS: StartTLS?
         @Option(
             name: .customLong("except"),
-            help: ArgumentHelp("Do not watch this address, because the program only forwards it.", valueName: "[host:]port"))
+            help: ArgumentHelp(
+                "Do not watch this address, because the program only forwards it.", valueName: "[host:]port"))
         var exceptedAddresses: [String] = []
         @Option(
             name: .customLong("credential-file"),
@@ -167,13 +169,16 @@ struct ServiceCommand: ParsableCommand {
 
         func run() throws {
             let addresses = try ServiceCommand.changing(nginx, options) { try $0.pause(program: program, false) }
-            try Output.show(["addresses": addresses], changed: true, asJSON: options.json) { "\(program) must run again." }
+            try Output.show(["addresses": addresses], changed: true, asJSON: options.json) {
+                "\(program) must run again."
+            }
         }
     }
 
     struct Remove: ParsableCommand {
         static var configuration: CommandConfiguration {
-            CommandConfiguration(abstract: "Delete a service's files, and end its credential. The site stays in the KMS.")
+            CommandConfiguration(
+                abstract: "Delete a service's files, and end its credential. The site stays in the KMS.")
         }
 
         @Argument(help: "Name of the program.")

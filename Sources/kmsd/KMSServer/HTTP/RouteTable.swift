@@ -27,7 +27,9 @@ package final class RouteTable {
     /// Any other route would let a service act as its app, for example vote or report.
     private static var routesOfServices: [String] {
         ["GET /crypto/v1/keys", "GET /crypto/v1/keys/:kid", "POST /crypto/v1/keys/info"]
-            + ["", "keys/:kid/", "keys/batch/"].flatMap { ["POST /crypto/v1/\($0)sign", "POST /crypto/v1/\($0)verify"] }
+            + ["", "keys/:kid/", "keys/batch/"].flatMap {
+                ["POST /crypto/v1/\($0)sign", "POST /crypto/v1/\($0)verify"]
+            }
     }
 
     /// A route that anybody may call.
@@ -58,7 +60,8 @@ package final class RouteTable {
                 }
                 do {
                     guard isForServices || principal.service == nil else {
-                        throw KMSError.forbidden("Requested operation is not allowed: a service's credential only signs")
+                        throw KMSError.forbidden(
+                            "Requested operation is not allowed: a service's credential only signs")
                     }
                     return try await handler(request, context, principal)
                 } catch let error as KMSError where error.status == .forbidden {

@@ -104,7 +104,8 @@ package final class Sessions: Sendable {
         let token = try newToken()
         let now = self.now()
         let session = Session(
-            owner: owner, account: account, credential: credential, service: service, idleLimit: consoleIdle ?? owner.idleLimit,
+            owner: owner, account: account, credential: credential, service: service,
+            idleLimit: consoleIdle ?? owner.idleLimit,
             isOfConsole: consoleIdle != nil, lastUse: now, end: lifetime.map { now + .seconds($0) })
         let id = try id(token)
         let idlest: Session? = state.withLock { state in

@@ -60,7 +60,9 @@ extension KeyStore {
                 AND length(pkcs11_id) > 0
             """
         let kept = app.groups.keys.filter { old.groups[$0] != nil }
-        for row in try Row.fetchAll(db, sql: sql, arguments: [StoredJSON.text(Array(added)), StoredJSON.text(Array(kept))]) {
+        for row in try Row.fetchAll(
+            db, sql: sql, arguments: [StoredJSON.text(Array(added)), StoredJSON.text(Array(kept))])
+        {
             guard let own = try find(kid: row[0], account: app.acctID, in: db)?.object,
                 let other = try find(kid: row[1], account: app.acctID, in: db)?.object,
                 own.isPrivateOrSecretKey, other.isPrivateOrSecretKey, !own.isSameKey(as: other)
@@ -101,6 +103,7 @@ extension Sobject {
     /// A rotation passes the ID on only if its request says so.
     fileprivate func isSameKey(as other: Sobject) -> Bool {
         let relatives = [links?.copiedFrom, links?.replaced, links?.replacement]
-        return relatives.contains(other.kid) || other.links?.copiedFrom == kid || pubKey != nil && other.pubKey == pubKey
+        return relatives.contains(other.kid) || other.links?.copiedFrom == kid
+            || pubKey != nil && other.pubKey == pubKey
     }
 }

@@ -44,6 +44,7 @@ SSLCertificateKeyFile {}
 NGINX_SITE = (
     "server {{ listen 443 ssl; server_name {0}.example.com; ssl_certificate {1}.crt; ssl_certificate_key {1}.key; }}\n"
 )
+WEBSOCKETS = "listener 8081\nprotocol websockets\n"
 MUTUAL_TLS = "listener 8884\ncafile /etc/ssl/certs/ca-certificates.crt\nrequire_certificate true\n"
 BROKER_FILES = "certfile /etc/mosquitto/certs/www.crt\nkeyfile /etc/mosquitto/certs/www.key\n"
 FILES = {
@@ -64,8 +65,8 @@ frontend www
     "/etc/apache2/sites-enabled/db.conf": VIRTUAL_HOST.format(
         DB, "/etc/db/db.crt", "/etc/db/db.key", "SSLCipherSuite AESGCM:!aNULL"
     ),
-    "/etc/mosquitto/conf.d/tls.conf": f"listener 8883\n{BROKER_FILES}listener 8081\nprotocol websockets\n{BROKER_FILES}",
-        "/etc/mosquitto/conf.d/a.conf": MUTUAL_TLS + BROKER_FILES,
+    "/etc/mosquitto/conf.d/tls.conf": f"listener 8883\n{BROKER_FILES}{WEBSOCKETS}{BROKER_FILES}",
+    "/etc/mosquitto/conf.d/a.conf": MUTUAL_TLS + BROKER_FILES,
     "/etc/nginx/conf.d/db.conf": NGINX_SITE.format("db", "/etc/db/db"),
     "/etc/nginx/conf.d/shop.conf": NGINX_SITE.format("shop", "/etc/shop/shop"),
     "/etc/postfix/sni": f"{SHOP} /etc/shop/shop.key /etc/shop/shop.crt\n",
@@ -246,7 +247,8 @@ def test_fifteen_commands_move_them_all(center):
     copies = re.findall(r"(/\S+) has one of these private keys too", output.replace("hash:/", ""))
     typed(web, f"rm {' '.join(set(copies) - {'/postfix/sni'})}")
     web.shell(
-        f"! test -e {LIVE}/privkey.pem && ! test -e /etc/db/db.key && ! grep -rl 'BEGIN PRIVATE' /etc/{{haproxy,mosquitto}}"
+        f"! test -e {LIVE}/privkey.pem && ! test -e /etc/db/db.key"
+        " && ! grep -rl 'BEGIN PRIVATE' /etc/{haproxy,mosquitto}"
     )
     # With the move of the server file.
     assert len(center.commands) + 1 <= 15, center.commands
@@ -262,7 +264,8 @@ def test_a_program_has_only_its_keys_and_its_children_work(center):
     folder = "/etc/kms-pkcs11/services"
 
     def as_user(user: str, program: str) -> str:
-        return f"runuser -u {user} -- env OPENSSL_CONF={folder}/{program}/openssl.cnf KMS_PKCS11_CONF={folder}/{program}/kms-pkcs11.conf"
+        own = f"{folder}/{program}"
+        return f"runuser -u {user} -- env OPENSSL_CONF={own}/openssl.cnf KMS_PKCS11_CONF={own}/kms-pkcs11.conf"
 
     sign = "openssl dgst -sha256 -sign /tmp/{}-example-com.pem /etc/hosts >/dev/null"
     center.web.shell(f"""
@@ -384,11 +387,13 @@ def test_a_machine_without_nginx(center):
     mail = center.add_server()
     mail.shell("apt-get install kmsctl kms-openssl postfix ca-certificates", DEBIAN_FRONTEND="noninteractive")
     mail.shell("update-ca-certificates; systemctl start systemd-journald-dev-log.socket; systemctl restart postfix")
-        center.kms.shell(f"kmsctl server add {mail.name} --group web")
+    center.kms.shell(f"kmsctl server add {mail.name} --group web")
     center.hand_over(mail)
     command = code_block("services.md", "--server-file").strip().replace("mail1", mail.name)
     command = command.replace("mail.example.com", WWW)
-    mail.shell("cat /etc/ssl/{private,certs}/ssl-cert-snakeoil.* >one; postconf smtpd_tls_chain_files=/root/one,/root/one")
+    mail.shell(
+        "cat /etc/ssl/{private,certs}/ssl-cert-snakeoil.* >one; postconf smtpd_tls_chain_files=/root/one,/root/one"
+    )
     assert "has several keys" in mail.shell(f"! {command}")
     mail.shell("postconf -X smtpd_tls_chain_files")
     steps = (

@@ -74,7 +74,8 @@ struct ServiceCredentialController {
         }
     }
 
-    private func event(_ message: String, _ app: AppRecord, _ principal: Principal, _ context: KMSContext) -> AuditEvent {
+    private func event(_ message: String, _ app: AppRecord, _ principal: Principal, _ context: KMSContext) -> AuditEvent
+    {
         AuditEvent(.administrative, message, by: principal, context)
             .about(.app, app.id, named: app.name, groups: app.groups.keys.sorted())
     }
