@@ -391,11 +391,13 @@ def test_a_machine_without_nginx(center):
     center.hand_over(mail)
     command = code_block("services.md", "--server-file").strip().replace("mail1", mail.name)
     command = command.replace("mail.example.com", WWW)
-    mail.shell(
-        "cat /etc/ssl/{private,certs}/ssl-cert-snakeoil.* >one; postconf smtpd_tls_chain_files=/root/one,/root/one"
-    )
+    mail.shell("""
+        cat /etc/ssl/{private,certs}/ssl-cert-snakeoil.* >one
+        openssl req -x509 -newkey ec -pkeyopt group:P-256 -noenc -subj /CN=ec -keyout - >two
+        postconf smtpd_tls_chain_files=/root/one,/root/two
+    """)
     assert "has several keys" in mail.shell(f"! {command}")
-    mail.shell("postconf -X smtpd_tls_chain_files")
+    mail.shell("postconf -X smtpd_tls_chain_files; postfix reload")
     steps = (
         give_credential(center, mail, mail.shell(f"! {command}"), command) if center.cluster else as_json(mail, command)
     )
