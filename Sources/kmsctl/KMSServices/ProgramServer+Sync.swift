@@ -25,8 +25,8 @@ extension ProgramServer {
         var writeFailure: CommandFailure?
     }
 
-    private var reloads: Int { controls.values.reduce(0) { $0 + $1.reloads } }
-    private var hasHung: Bool { controls.values.contains(where: \.hasHung) }
+    var reloads: Int { controls.values.reduce(0) { $0 + $1.reloads } }
+    var hasHung: Bool { controls.values.contains(where: \.hasHung) }
 
     package func prepare(_ sites: [InstalledSite], in sync: SiteSync) throws {
         guard !sites.isEmpty else { return }
@@ -172,132 +172,5 @@ extension ProgramServer {
         return namedFiles?.configuration.lines.map(\.file).unique.first {
             FileAccess.status(of: $0).st_mtim.seconds > start + 0.02
         }
-    }
-
-    // MARK: Backing off
-
-    private func subject(of status: SiteStatus) -> String {
-        let seen = status.observation
-        let chain = seen.newOriginal?.chain ?? seen.storedChain ?? seen.installed
-        return (chain?.fingerprint ?? "") + credentialSubject
-    }
-
-    private var credentialSubject: String { state.credentials.values.compactMap(\.content).sorted().joined() }
-
-    private func attempt(_ name: String, _ subject: String, _ service: Service) -> ProgramState.Attempt? {
-        guard let last = state.attempts[name], last.subject == subject, !run.isRequested else { return nil }
-        return last.run == currentRun(of: service) ? last : nil
-    }
-
-    /// Returns nil if a reload may be tried now.
-    private func delay(of name: String, _ subject: String, _ service: Service) -> CommandFailure? {
-        guard let last = attempt(name, subject, service) else {
-            state.attempts[name] = nil
-            return nil
-        }
-        if last.hasRestarted { run.sparedSites.insert(name) }
-        // After a step of the clock, the time says nothing.
-        return last.time <= run.now && run.now < last.nextTime ? failure(after: last, service) : nil
-    }
-
-    /// A reload command that has failed at once has done no harm, so the next run repeats it.
-    private func noteAttempt(_ name: String, _ subject: String, _ service: Service, _ cause: CommandFailure)
-        -> CommandFailure
-    {
-        guard reloads > 0 || hasHung, cause.code == .unreachable else { return cause }
-        let last = state.attempts[name]
-        let attempt = ProgramState.Attempt(
-            subject: subject, run: currentRun(of: service), count: min(last?.count ?? 0, 100) + 1, time: run.now,
-            cause: cause.message, hasRestarted: last?.hasRestarted == true || !run.restartedUnits.isEmpty)
-        state.attempts[name] = attempt
-        return failure(after: attempt, service)
-    }
-
-    private func failure(after attempt: ProgramState.Attempt, _ service: Service) -> CommandFailure {
-        let repair = service.isPending ? service.linesRemedy : "See the log of \(service.program), or restart it."
-        let command = "kmsctl nginx sync --site \(service.name.shellWord)\(service.option)"
-        return CommandFailure(
-            .unreachable, attempt.cause,
-            remedy:
-                "\(repair) Sync tries again after \(Timestamp(seconds: attempt.nextTime).rfc3339), and `\(command)` at once."
-        )
-    }
-
-    // MARK: After the steps
-
-    package func record(_ outcomes: [SiteSync.Outcome], in sync: SiteSync) throws {
-        let checked = outcomes.filter { $0.status.serviceFacts?.listeners.isEmpty == false }
-        guard !checked.isEmpty else { return }
-        let reload = Result { try payReload(checked, in: sync) }
-        var changed: [SiteSync.Outcome] = []
-        var isStopped: [String: Bool] = [:]
-        for outcome in checked {
-            guard let facts = outcome.status.serviceFacts else { continue }
-            if outcome.failure == nil { state.attempts[facts.service.stem] = nil }
-            for check in facts.checks { isStopped[check.address] = check.isStopped }
-            for address in facts.paused { isStopped[address] = true }
-            if try record(facts, of: outcome) { changed.append(outcome) }
-        }
-        if !state.paused.isEmpty { state.updatePause(isStopped, run: services.first.flatMap(currentRun), now: run.now) }
-        try saveState()
-        try sync.observeAgain(changed, afterChangeOf: self)
-        try reload.get()
-        try ProgramCredentials(of: self, programs.settings.get(), sync.observer).endRetired()
-    }
-
-    /// Reloads for a new credential, unless a deployment has, or the program will read it at its start.
-    private func payReload(_ outcomes: [SiteSync.Outcome], in sync: SiteSync) throws {
-        guard state.owesReload else { return }
-        let running = outcomes.first { outcome in
-            guard let facts = outcome.status.serviceFacts else { return false }
-            return !facts.isStopped && !(facts.service.isPending && facts.needsRestart)
-        }
-        // The sites that this run has left out may be running.
-        guard running != nil || reloads > 0 || outcomes.count == services.count else { return }
-        if reloads == 0, let running, let facts = running.status.serviceFacts {
-            let service = facts.service
-            if let delay = delay(of: "", credentialSubject, service) { throw delay }
-            guard !hasHung else { return }
-            run.listeners[service.stem] = facts.checks.filter(\.hasChain).map(\.listener)
-            let target = target(of: running.site)
-            let transaction = Transaction(target)
-            do throws(CommandFailure) {
-                try transaction.test()
-                let reload = try transaction.reload(watchingWorkers: false)
-                // The chain stays, so no handshake shows when the old processes stop accepting connections.
-                let pause = min(control(of: service).startSeconds, 1) * 1_000
-                programs.turns.waiting { Gate.pause(milliseconds: pause) }
-                _ = running.status.observation.installed.map { target.check($0, in: service.file).after(reload) }
-            } catch {
-                throw noteAttempt("", credentialSubject, service, error)
-            }
-        }
-        state.owesReload = false
-        state.attempts[""] = nil
-        try sync.observeAgain(outcomes, afterChangeOf: self)
-    }
-
-    /// Saves the new listeners and proofs, and returns whether the service has moved with them.
-    private func record(_ facts: ServiceFacts, of outcome: SiteSync.Outcome) throws -> Bool {
-        var service = facts.service
-        let proven = facts.checks.filter(\.isProven).map(\.probe)
-        let wasProven = outcome.site.service?.listeners.contains(where: \.hasMoved) == true && !service.isPending
-        service.watched = service.listeners.filter { !facts.otherDefaults.contains($0.probe) }.map { old in
-            var listener = old
-            listener.hasMoved = old.hasMoved || proven.contains(old.probe)
-            return listener
-        }
-        let hasMoved = outcome.status.observation.hasSigned && !wasProven
-        if hasMoved {
-            if service.isPending { service.outdatedRun = nil }
-            service.isPending = false
-            service.wasNamed = facts.isNamedInConfiguration
-        }
-        try service.save(in: FileTransaction())
-        guard hasMoved else { return false }
-        Output.note(
-            "\(service.program) now serves \(service.host) with the key in the KMS, at \(Output.firstFew(service.addresses))"
-        )
-        return true
     }
 }

@@ -2,7 +2,7 @@
 package import FortanixAPI
 internal import FoundationEssentials
 package import KMSSupport
-package import OpenSSLCrypto
+internal import OpenSSLCrypto
 
 /// Credentials that are derived from an app's. The client carries each one, sealed, so a restored kmsd and a standby
 /// accept it without knowing it. Only its end is stored, as a revocation.
