@@ -112,7 +112,7 @@ struct ServiceFacts: ServerFacts {
         guard service.isPending || service.listeners.contains(where: \.hasMoved) else {
             return difference(
                 .servicePending, "the KMS has not been seen to sign for \(program) at \(places)",
-                "Restart \(program), and run `kmsctl nginx sync\(service.option)`. If that does not help, set the lines that `\(service.command)` prints."
+                "Restart \(program), and run `kmsctl nginx sync --site \(service.name.shellWord)\(service.option)`. If that does not help, set the lines that `\(service.command)` prints."
             )
         }
         var remedy = service.linesRemedy

@@ -84,7 +84,7 @@ def test_kmsd_derives_and_ends_the_credential(web, haproxy):
     edit(steps)
     restart(haproxy, steps)
     web("sync")
-    assert "another user or unit" in add(haproxy, OTHER, "--user", "nobody", code=1)
+    assert "another user or unit" in add(haproxy, OTHER, "--user", "nobody", code=2)
     edit(add(haproxy, OTHER, "--json"))
     run("sh", "-c", haproxy.reload)
     wait_until(lambda: "now serves" in web("sync"), "the second site's move")
@@ -117,11 +117,11 @@ def test_a_removal_during_an_outage_is_remembered(web, haproxy):
     add(haproxy, HOST)
     settings = web.settings.read_text()
     web.settings.write_text(re.sub(r"(https://[^:/]+):\d+", rf"\1:{free_port()}", settings))
-    assert "could not be ended" in output_of(kmsctl(web, "service", "remove", "haproxy", "--force"))
+    assert "could not be ended" in kmsctl(web, "service", "remove", "haproxy", "--force")
     web.settings.write_text(settings)
-    assert "its credential still signs" in output_of(kmsctl(web, "service", "list", code=1))
+    assert "its credential still signs" in kmsctl(web, "service", "list", code=2)
     kmsctl(web, "service", "remove", "haproxy")
-    assert "haproxy" not in output_of(kmsctl(web, "service", "list"))
+    assert "haproxy" not in kmsctl(web, "service", "list")
 
 
 @pytest.mark.parametrize("backend", ["openbao"], indirect=True)

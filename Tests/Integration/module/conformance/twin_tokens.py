@@ -15,7 +15,7 @@ TAKEN_ID = "A taken ID"
 ONE_RESULT = "A search by label or ID"
 OTHER_USAGES = "Usages that a template omits"
 DEFAULT_ID = "A key pair without an ID"
-IMPLIED_PUBLIC_KEY = "An imported private key"
+IMPLIED_PUBLIC_KEY = "An imported or copied private key"
 SHARED_NAMES = "A new label or ID of a private key"
 SESSION_COPY = "A session copy of a token key"
 
