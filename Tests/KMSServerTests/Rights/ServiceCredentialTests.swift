@@ -3,8 +3,10 @@ import FortanixAPI
 import FoundationEssentials
 import HTTPTypes
 import KMSMaintenance
+import KMSModel
 import KMSServer
 import KMSStore
+import KMSSupport
 import Testing
 
 @Suite("A service's derived credential")
@@ -71,6 +73,15 @@ struct ServiceCredentialTests {
             }
             #expect(others == ["GET /crypto/v1/keys", "GET /crypto/v1/keys/:kid", "POST /crypto/v1/keys/info"])
         }
+    }
+
+    @Test("behind the routes too, it may only sign and verify")
+    func permissions() {
+        var app = AppRecord(
+            id: "a", acctID: "account", name: "app", createdAt: Timestamp(seconds: 0), groups: ["g": nil],
+            secretHash: Secret(""), sealedSecret: [])
+        app.service = ServiceScope(id: Self.id, service: "postfix", keys: ["mail"])
+        #expect([AppPermission.sign, .decrypt].map { Shared(app).may($0, or: nil, in: "g") } == [true, false])
     }
 
     @Test("it ends with its parent, which derives none once it is replaced")
