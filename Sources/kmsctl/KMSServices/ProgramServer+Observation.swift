@@ -28,7 +28,8 @@ extension ProgramServer {
         facts.isNamedInConfiguration = !programs.users.users(of: service.file).isEmpty
         if !service.isPending, let namedFiles {
             let plan = EditPlan(service, chain, namedFiles)
-            (facts.defect, facts.oldPlaces) = (plan.defect, plan.oldPlaces)
+            facts.defect = plan.defect
+            facts.oldPlaces = plan.oldPlaces
         }
         do { try readFiles(of: service, into: &facts) } catch {
             seen.defect = seen.defect ?? .unusable(CommandFailure(error))

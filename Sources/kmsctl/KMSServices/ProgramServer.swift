@@ -16,7 +16,7 @@ package final class ProgramServer: Server {
     package let folder: String
     var state: ProgramState
     /// What the present sync is doing.
-    var run: Run = Run()
+    var run: Run = .init()
     /// By reload command.
     private(set) var controls: [String: any ProgramControl] = [:]
     private(set) lazy var search: ListenerSearch = ListenerSearch { [unowned self] probe, leaf in

@@ -114,7 +114,10 @@ package struct ServiceChange {
     /// With an address that is watched already, it forgets the listeners that have gone. With another, it adds that.
     private func kept(_ old: Service?, for request: ServiceRequest, _ site: Followed) throws -> Service? {
         var rest = request
-        (rest.address, rest.startTLS, rest.exceptedAddresses, rest.credentialFiles) = (nil, nil, [], [])
+        rest.address = nil
+        rest.startTLS = nil
+        rest.exceptedAddresses = []
+        rest.credentialFiles = []
         guard var service = old, rest == ServiceRequest(program: request.program) else { return nil }
         let excepted = try request.exceptedAddresses.map { try ServicePlanner.localAddress($0).text }
         guard !excepted.contains(service.probe.address.text) else {
@@ -145,7 +148,9 @@ package struct ServiceChange {
         var service = try planner.plan(request, host: host, chain: site.chain)
         (service.stem, service.key, service.slot) = (site.stem, site.key, site.slot)
         guard let old else { return service }
-        (service.isPending, service.outdatedRun, service.wasNamed) = (old.isPending, old.outdatedRun, old.wasNamed)
+        service.isPending = old.isPending
+        service.outdatedRun = old.outdatedRun
+        service.wasNamed = old.wasNamed
         service.formerKeyFiles = ((old.formerKeyFiles ?? []) + (service.formerKeyFiles ?? [])).unique
         service.watched = service.listeners.map { new in old.listeners.first { $0.probe == new.probe } ?? new }
         return service

@@ -98,10 +98,11 @@ struct ServiceFacts: ServerFacts {
         }
     }
 
+    private func difference(_ kind: FindingKind, _ cause: String, _ remedy: String) -> Difference {
+        (kind, CommandFailure(.input, cause, remedy: remedy))
+    }
+
     private func pending() -> Difference? {
-        func difference(_ kind: FindingKind, _ cause: String, _ remedy: String) -> Difference {
-            (kind, CommandFailure(.input, cause, remedy: remedy))
-        }
         if let returned = checks.first(where: { $0.usesKeyFile && $0.listener.hasMoved }) {
             return difference(
                 .reverted, "\(program) signs without the KMS again at \(returned.probe.text)", service.linesRemedy)
@@ -125,9 +126,6 @@ struct ServiceFacts: ServerFacts {
 
     /// Why the program's next start would fail, or would change it.
     func records(_ rules: SiteRules) -> Difference? {
-        func difference(_ kind: FindingKind, _ cause: String, _ remedy: String) -> Difference {
-            (kind, CommandFailure(.input, cause, remedy: remedy))
-        }
         if lacksCredential {
             return difference(
                 service.isPending ? .servicePending : .credentialNotLoaded, "\(program) needs a credential of its own",
@@ -167,7 +165,7 @@ struct ServiceFacts: ServerFacts {
             // No handshake reaches a Unix socket, or an instance that has never run.
             guard let place = oldPlaces.first else { return nil }
             let cause = "\(place) has the site's old files, which get no new certificate"
-            return (.servicePending, CommandFailure(.input, cause, remedy: service.linesRemedy))
+            return difference(.servicePending, cause, service.linesRemedy)
         }
         return (
             .servicePaused,

@@ -9,7 +9,7 @@ package struct ServiceScope: Codable, Equatable, Sendable {
     }
 
     package static var path: String { "/sys/v1/service_credentials" }
-    /// Of all names together. The credential has them, and must fit a proxy's limit for a header.
+    /// The limit for all names together. The credential has them, and must fit a proxy's limit for a header.
     package static var maxKeyBytes: Int { 4_000 }
 
     /// A UUID that the caller chooses. All credentials with one ID end together.

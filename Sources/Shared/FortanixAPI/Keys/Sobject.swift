@@ -238,3 +238,8 @@ package struct Creator: Codable, Sendable, Equatable {
         user = try? container.decodeIfPresent(String.self, forKey: .user)
     }
 }
+
+extension Sobject {
+    /// What a rotation appends to the name of the old version, before the time.
+    package static var rotationMark: String { " (rotated at " }
+}

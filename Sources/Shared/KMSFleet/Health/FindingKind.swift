@@ -23,7 +23,6 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     case servicePending = "service-pending"
     case servicePaused = "service-paused"
     case reverted
-
     case fileMissing = "file-missing"
     case fileUnusable = "file-unusable"
     case keyMismatch = "key-mismatch"

@@ -92,7 +92,7 @@ package final class FortanixDestination: CopyDestination {
             $0.isPrivateKey && $0.publicKeyInfo == publicKey && $0.groupID == key.groupID ? $0 : nil
         }
         let copy: Sobject = try left ?? create(request, value: value, isSecret: true)
-        let newName: String = "\(name) (rotated at \(Timestamp.now.rfc3339), \(key.keyID.text.prefix(8)))"
+        let newName: String = "\(name)\(Sobject.rotationMark)\(Timestamp.now.rfc3339), \(key.keyID.text.prefix(8)))"
         do {
             try client.send(
                 .post, "/crypto/v1/keys/replace",

@@ -1,5 +1,6 @@
-// SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+// SPDX-License-Identifier: Apache-2.0
+import FortanixAPI
 import KMSAdmin
 import KMSChains
 import OpenSSLCrypto
@@ -18,7 +19,7 @@ extension ReferenceURI {
     package func keyName(expected: String?) -> String? {
         guard let name else { return nil }
         if let expected, name.hasPrefix(expected + "/") { return expected }
-        if let suffix = name.firstRange(of: " (rotated at ") { return String(name[..<suffix.lowerBound]) }
+        if let suffix = name.firstRange(of: Sobject.rotationMark) { return String(name[..<suffix.lowerBound]) }
         guard let slash = name.lastIndex(of: "/"), Self.isVersion(name[slash...].dropFirst()) else { return name }
         return String(name[..<slash])
     }

@@ -23,7 +23,7 @@ package final class Machine {
     private var knownEntries: [Entry]?
     package private(set) lazy var state: SyncState = .load(prefix: statePrefix)
     /// Those of the servers that sync treats side by side.
-    package let turns: Turns = Turns()
+    package let turns: Turns = .init()
 
     /// - Parameter read: returns the servers in the order of a sync.
     package init(

@@ -14,7 +14,6 @@ extension Observer {
         guard seen.hasSigned, listenerLimit > 0 || known != nil, let chain = seen.installed else { return }
         let all = Self.withVersions(server.listeners(of: site, with: chain), for: chain).filter {
             $0.probe != seen.probe && !seen.otherProbes.contains($0.probe)
-
         }
         let control = server.target(of: site).control
         record[site].failedListener = nil

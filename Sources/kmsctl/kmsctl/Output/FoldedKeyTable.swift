@@ -1,5 +1,6 @@
-// SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+// SPDX-License-Identifier: Apache-2.0
+import FortanixAPI
 import KMSAdmin
 
 /// The short form of `key list`: one row for a key, its older versions and its chains.
@@ -27,7 +28,7 @@ struct FoldedKeyTable {
 
     /// kmsd and DSM call an older version `NAME (rotated at TIME)`, and the other KMSs `NAME/VERSION`.
     private static func currentName(of name: String) -> String {
-        let end = name.firstRange(of: " (rotated at ")?.lowerBound ?? name.lastIndex(of: "/")
+        let end = name.firstRange(of: Sobject.rotationMark)?.lowerBound ?? name.lastIndex(of: "/")
         return String(name[..<(end ?? name.endIndex)])
     }
 

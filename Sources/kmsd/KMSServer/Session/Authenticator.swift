@@ -13,7 +13,6 @@ package struct Authenticator: Sendable {
     let apps: RecordCache<Shared<AppRecord>>
     let sessions: Sessions
     let services: ServiceCredentials
-
     let throttle: LoginThrottle
     let failures: FailedLogins
     let work: LoginWork

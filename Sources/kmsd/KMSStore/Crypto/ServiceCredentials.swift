@@ -64,12 +64,10 @@ package struct ServiceCredentials: Sendable {
 }
 
 extension ServiceScope {
-    /// What a rotation appends to the name of the old version.
-    static var versionMark: String { " (rotated at " }
 
     func includes(keyNamed name: String) -> Bool {
         if keys.contains(name) { return true }
-        return name.firstRange(of: Self.versionMark).map { keys.contains(String(name[..<$0.lowerBound])) } ?? false
+        return name.firstRange(of: Sobject.rotationMark).map { keys.contains(String(name[..<$0.lowerBound])) } ?? false
     }
 }
 

@@ -187,7 +187,7 @@ extension KeyStore {
         }
         if let keys = query.keys {
             condition += " AND substr(name, 1, instr(name || ?, ?) - 1) IN (SELECT value FROM json_each(?))"
-            arguments += [ServiceScope.versionMark, ServiceScope.versionMark, try StoredJSON.text(keys)]
+            arguments += [Sobject.rotationMark, Sobject.rotationMark, try StoredJSON.text(keys)]
         }
         if !query.showsDeleted { condition += " AND \(DeletionSchedule.isNotDeleted)" }
         let nameColumn = query.showsDeleted ? "json_extract(attributes, '$.name')" : "name"

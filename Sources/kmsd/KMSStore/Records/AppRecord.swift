@@ -36,7 +36,7 @@ package struct AppRecord: Sendable, Equatable {
     package var previous: PreviousSecret?
     /// Of the request at hand; not stored. See `Principal`.
     package var guardedGroups: Set<String> = []
-    /// Of the request at hand, if its credential is derived from the app's.
+    /// The scope of the current request, if its credential is derived from the app's.
     package var service: ServiceScope?
 
     /// The secret before the last reset, which works for a while.

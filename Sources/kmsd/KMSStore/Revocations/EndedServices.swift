@@ -3,7 +3,7 @@ package import GRDB
 
 /// The derived credentials that have ended. Each is a revocation, so that no restore brings it back.
 package enum EndedServices {
-    /// Of one app. Its holder must not be able to fill the disk.
+    /// The limit for one app. Its holder must not be able to fill the disk.
     package static var limit: Int { 1_000 }
 
     package static func contains(_ id: String, ofApp app: String, in db: Database) throws -> Bool {

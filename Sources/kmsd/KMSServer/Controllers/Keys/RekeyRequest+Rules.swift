@@ -46,6 +46,6 @@ extension Sobject {
     ///
     /// - Parameter attempt: more than 1 when a key was rotated before within the same second.
     func rotatedName(at time: Timestamp, attempt: Int) -> String {
-        (name ?? "") + " (rotated at \(time)" + (attempt > 1 ? ", \(attempt))" : ")")
+        (name ?? "") + Sobject.rotationMark + "\(time)" + (attempt > 1 ? ", \(attempt))" : ")")
     }
 }
