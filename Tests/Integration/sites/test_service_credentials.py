@@ -129,6 +129,9 @@ def test_another_kms_needs_the_printed_credential(web, haproxy):
     before = web.snapshot()
     refusal = add(haproxy, HOST, code=1)
     assert "also signs with" in add(haproxy, HOST, "--credential-file", web.settings.with_name("api-key"), code=1)
+    for secret in ("xylograph", "role:s.quixotic9182736450"):
+        output = add(haproxy, HOST, "--credential-file", secret, code=2)
+        assert "hidden" in output and secret not in output
     assert web.snapshot() == before
     environment = clean_environment(**web.kms.variables)
     environment["PATH"] = f"{PROGRAM.parent}:{environment['PATH']}"

@@ -133,6 +133,8 @@ OTHERS = """
     --chain-file --csr --hosts-file --metrics-file --nginx-ca-file --output MODULE_PATH OPENSSL_CONF KMSCTL_OPTIONS_FILE
     ACME_DNS_STORAGE_PATH EXEC_PATH BAO_TOKEN_PATH LEGO_PATH KMS_PKCS11_CA_CERTS_FILE serial_number
 """.split()
+# Only a machine with a site reads this one, so sites/test_service_credentials.py tests it.
+OTHERS.append("--credential-file")
 
 
 def forms(names) -> list:
