@@ -1,3 +1,4 @@
+import Dispatch
 import KMSModel
 import KMSSupport
 import OpenSSLCrypto
@@ -9,6 +10,21 @@ struct CurveTests {
     let context: LibraryContext
 
     init() throws { context = try TestContext.get() }
+
+    @Test("keep their curve while several threads encode them")
+    func concurrentEncoding() throws {
+        let key = try PrivateKey.generateEC(.nistP256, in: context)
+        let expected = try key.der()
+        let wrong = Locked(0)
+        DispatchQueue.concurrentPerform(iterations: 4_000) { index in
+            if index.isMultiple(of: 2) {
+                _ = try? key.pkcs8()
+            } else if (try? key.der().equals(expected)) != true {
+                wrong.withLock { $0 += 1 }
+            }
+        }
+        #expect(wrong.withLock { $0 } == 0)
+    }
 
     @Test("of every kind survive each of their forms", arguments: EllipticCurve.allCases)
     func forms(curve: EllipticCurve) throws {

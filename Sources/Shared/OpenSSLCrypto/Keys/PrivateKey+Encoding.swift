@@ -30,7 +30,12 @@ extension PrivateKey {
             throw CryptoError(
                 "the RSA key has no primes, which PKCS#1 and PKCS#8 need: include them when you import it")
         }
-        var bytes = try context.asDefault { () throws(CryptoError) in try KeyEncoding.encode(pointer, i2d) }
+        var bytes = try context.asDefault { () throws(CryptoError) in
+            // OpenSSL changes an EC key's flags while it writes PKCS#8, so other threads would lose the curve.
+            guard let copy = EVP_PKEY_dup(pointer) else { throw CryptoError("out of memory") }
+            defer { EVP_PKEY_free(copy) }
+            return try KeyEncoding.encode(copy, i2d)
+        }
         return Secret(copying: &bytes)
     }
 }
