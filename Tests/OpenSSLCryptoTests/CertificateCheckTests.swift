@@ -42,7 +42,8 @@ struct CertificateCheckTests {
                 try certificate.objection(trusting: ca.certificate, through: [], in: context),
             ]
             let facts = [
-                try certificate.isForServers(in: context), try !certificate.isForClients(in: context),
+                try certificate.allows(.serverAuthentication, in: context),
+                try !certificate.allows(.clientAuthentication, in: context),
                 try certificate.allowsSignatures(in: context),
             ]
             #expect(objections == (isServer ? [nil, nil] : [.purpose, .purpose]))

@@ -6,7 +6,10 @@ extension Certificate {
         case serverAuthentication
         case clientAuthentication
 
-        fileprivate var number: Int32 {
+        /// Its extended key usage.
+        package var oid: OID { self == .serverAuthentication ? "1.3.6.1.5.5.7.3.1" : "1.3.6.1.5.5.7.3.2" }
+
+        var number: Int32 {
             switch self {
             case .serverAuthentication: X509_PURPOSE_SSL_SERVER
             case .clientAuthentication: X509_PURPOSE_SSL_CLIENT
@@ -42,9 +45,11 @@ extension Certificate {
         }
     }
 
-    /// Verifies the path of a TLS server's certificate to a trust anchor. It ignores all dates.
+    /// Verifies the path of a TLS certificate to a trust anchor. It ignores all dates.
     package func objection(
-        trusting anchor: Certificate, through intermediates: [Certificate], in context: LibraryContext
+        trusting anchor: Certificate, through intermediates: [Certificate],
+        for purpose: Purpose = .serverAuthentication,
+        in context: LibraryContext
     ) throws(CryptoError) -> Objection? {
         let untrusted = OPENSSL_sk_new_null()
         defer { OPENSSL_sk_pop_free(untrusted) { X509_free(OpaquePointer($0)) } }
@@ -59,7 +64,7 @@ extension Certificate {
                     try Certificate.verify(certificate, anchor, context) { work in
                         X509_STORE_CTX_set0_untrusted(work, untrusted)
                         X509_STORE_CTX_set_flags(work, UInt(X509_V_FLAG_NO_CHECK_TIME))
-                        return X509_STORE_CTX_set_purpose(work, X509_PURPOSE_SSL_SERVER) == 1
+                        return X509_STORE_CTX_set_purpose(work, purpose.number) == 1
                     }
                 }
             }

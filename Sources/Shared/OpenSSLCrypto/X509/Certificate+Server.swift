@@ -26,17 +26,10 @@ extension Certificate {
         }
     }
 
-    /// Whether key usage and extended key usage allow a TLS server to have it.
-    package func isForServers(in context: LibraryContext) throws(CryptoError) -> Bool {
+    /// Whether key usage and extended key usage allow a TLS server or client to have it.
+    package func allows(_ purpose: Purpose, in context: LibraryContext) throws(CryptoError) -> Bool {
         try Certificate.withParsed(der, in: context) { (certificate) throws(CryptoError) in
-            context.asDefault { X509_check_purpose(certificate, X509_PURPOSE_SSL_SERVER, 0) == 1 }
-        }
-    }
-
-    /// Whether key usage and extended key usage allow a TLS client to have it.
-    package func isForClients(in context: LibraryContext) throws(CryptoError) -> Bool {
-        try Certificate.withParsed(der, in: context) { (certificate) throws(CryptoError) in
-            context.asDefault { X509_check_purpose(certificate, X509_PURPOSE_SSL_CLIENT, 0) == 1 }
+            context.asDefault { X509_check_purpose(certificate, purpose.number, 0) == 1 }
         }
     }
 

@@ -42,24 +42,61 @@ package struct CertificateDraft: Sendable {
     ) throws(CryptoError) -> Certificate {
         let method = hash.flatMap { context.digest($0) }
         if let hash, method == nil { throw CryptoError("OpenSSL has no digest \(hash.rawValue)") }
-        let der = try context.asDefault { () throws(CryptoError) in
-            guard let certificate = X509_new_ex(context.pointer, nil) else { throw CryptoError("out of memory") }
-            defer { X509_free(certificate) }
-            try fill(certificate)
-            if let issuer {
-                try Certificate.withParsed(issuer.der, in: context) { (issuer) throws(CryptoError) in
-                    try CertificateDraft.check(X509_set_issuer_name(certificate, X509_get_subject_name(issuer)))
-                }
-            } else {
-                try CertificateDraft.check(X509_set_issuer_name(certificate, X509_get_subject_name(certificate)))
-            }
-            for part in extensions { try part.add(to: certificate, in: context) }
-            guard X509_sign(certificate, key.pointer, method) > 0 else {
-                throw CryptoError("OpenSSL cannot sign a certificate with this key")
-            }
-            return try DER.encode("the certificate") { i2d_X509(certificate, $0) }
+        let certificate = try unsigned(issuer: issuer, in: context)
+        defer { X509_free(certificate) }
+        guard context.asDefault({ X509_sign(certificate, key.pointer, method) }) > 0 else {
+            throw CryptoError("OpenSSL cannot sign a certificate with this key")
         }
-        return try Certificate(der: der, in: context)
+        return try Certificate(der: DER.encode("the certificate") { i2d_X509(certificate, $0) }, in: context)
+    }
+
+    /// The same with a key that signs elsewhere.
+    ///
+    /// - Parameters:
+    ///   - rsa: the algorithm for an RSA key that does not allow the usual one.
+    ///   - sign: signs a digest, or the message itself if the algorithm has no hash.
+    package func signed(
+        byKey key: PublicKey, rsa: SigningAlgorithm?, issuer: Certificate?, in context: LibraryContext,
+        sign: ([UInt8], SigningAlgorithm) throws -> [UInt8]
+    ) throws -> Certificate {
+        let signature = try RemoteSignature(by: key, rsa: rsa)
+        let certificate = try unsigned(issuer: issuer, in: context)
+        defer { X509_free(certificate) }
+        let identifier = try signature.identifier()
+        defer { X509_ALGOR_free(identifier) }
+        // Unlike a CSR, a certificate has no setters for these fields.
+        var field: UnsafePointer<ASN1_BIT_STRING>?
+        var outer: UnsafePointer<X509_ALGOR>?
+        X509_get0_signature(&field, &outer, certificate)
+        for algorithm in [X509_get0_tbs_sigalg(certificate), outer] {
+            try Self.check(X509_ALGOR_copy(.init(mutating: algorithm), identifier))
+        }
+        let bits = try signature.bits(of: DER.encode("the certificate") { i2d_re_X509_tbs(certificate, $0) }, by: sign)
+        defer { ASN1_STRING_free(bits) }
+        try Self.check(ASN1_STRING_copy(.init(mutating: field), bits))
+        return try Certificate(der: DER.encode("the certificate") { i2d_X509(certificate, $0) }, in: context)
+    }
+
+    /// An X509 that the caller frees.
+    private func unsigned(issuer: Certificate?, in context: LibraryContext) throws(CryptoError) -> OpaquePointer {
+        guard let certificate = X509_new_ex(context.pointer, nil) else { throw CryptoError("out of memory") }
+        do throws(CryptoError) {
+            try context.asDefault { () throws(CryptoError) in
+                try fill(certificate)
+                if let issuer {
+                    try Certificate.withParsed(issuer.der, in: context) { (issuer) throws(CryptoError) in
+                        try Self.check(X509_set_issuer_name(certificate, X509_get_subject_name(issuer)))
+                    }
+                } else {
+                    try Self.check(X509_set_issuer_name(certificate, X509_get_subject_name(certificate)))
+                }
+                for part in extensions { try part.add(to: certificate, in: context) }
+            }
+        } catch {
+            X509_free(certificate)
+            throw error
+        }
+        return certificate
     }
 
     private func fill(_ certificate: OpaquePointer) throws(CryptoError) {

@@ -19,6 +19,9 @@ package enum CertificateExtension: Sendable {
     /// The issuer's subject key identifier.
     case authorityKeyIdentifier([UInt8])
 
+    /// The constraints and usages of a CA that certifies no other CA.
+    static var ofAuthority: [CertificateExtension] { [.isAuthority, .keyUsage([.keyCertSign, .cRLSign])] }
+
     /// - Parameter certificate: an X509 that has its key.
     func add(to certificate: OpaquePointer, in context: LibraryContext) throws(CryptoError) {
         switch self {

@@ -15,27 +15,39 @@ package enum SigningRequest {
         in context: LibraryContext,
         sign: ([UInt8], SigningAlgorithm) throws -> [UInt8]
     ) throws -> String {
-        let kind = try key.kind()
-        guard let algorithm = rsa ?? kind.certificateSignature else {
-            throw CryptoError("X25519 and X448 keys cannot sign")
+        let subject = try context.asDefault { () throws(CryptoError) in try Self.subject(for: names, replaced, context)
         }
-        guard let request = X509_REQ_new_ex(context.pointer, nil) else { throw CryptoError("out of memory") }
-        defer { X509_REQ_free(request) }
-        try context.asDefault { () throws(CryptoError) in try fill(request, names, replaced, key, context) }
-        let message = try DER.encode("the CSR") { i2d_re_X509_REQ_tbs(request, $0) }
-        try attach(key.signature(of: message, algorithm, by: sign), algorithm, identifier(algorithm, kind), to: request)
-        let der = try DER.encode("the CSR") { i2d_X509_REQ(request, $0) }
-        return try der.withUnsafeBytes { try PEM.text("CERTIFICATE REQUEST", $0) }.text
+        defer { X509_NAME_free(subject) }
+        // The extension is critical without a subject (RFC 5280, 4.2.1.6).
+        let part = CertificateExtension.alternativeNames(names, isCritical: X509_NAME_entry_count(subject) == 0)
+        return try pem(subject, [part], key, rsa, context, sign)
     }
 
-    /// OpenSSL's name of the signature algorithm, or its object identifier.
-    private static func identifier(_ algorithm: SigningAlgorithm, _ kind: KeyKind) -> String {
-        if case .rsaPSS = algorithm { return "RSASSA-PSS" }
-        return switch kind {
-        case .rsa: "RSA-\(algorithm.hash?.rawValue ?? "")"
-        case .ec(let curve): algorithm.hash.map { "ecdsa-with-\($0.rawValue)" } ?? curve.algorithmName
-        case .seeded(let set): set.oid
-        }
+    /// Returns the CSR of a CA, which another CA is to sign.
+    package static func pem(
+        ofAuthority name: [NameAttribute], key: PublicKey, rsa: SigningAlgorithm?, in context: LibraryContext,
+        sign: ([UInt8], SigningAlgorithm) throws -> [UInt8]
+    ) throws -> String {
+        let subject = try NameAttribute.name(name)
+        defer { X509_NAME_free(subject) }
+        return try pem(subject, CertificateExtension.ofAuthority, key, rsa, context, sign)
+    }
+
+    private static func pem(
+        _ subject: OpaquePointer, _ extensions: [CertificateExtension], _ key: PublicKey, _ rsa: SigningAlgorithm?,
+        _ context: LibraryContext, _ sign: ([UInt8], SigningAlgorithm) throws -> [UInt8]
+    ) throws -> String {
+        let signature = try RemoteSignature(by: key, rsa: rsa)
+        guard let request = X509_REQ_new_ex(context.pointer, nil) else { throw CryptoError("out of memory") }
+        defer { X509_REQ_free(request) }
+        try context.asDefault { () throws(CryptoError) in try fill(request, subject, extensions, key, context) }
+        let identifier = try signature.identifier()
+        defer { X509_ALGOR_free(identifier) }
+        guard X509_REQ_set1_signature_algo(request, identifier) == 1 else { throw CryptoError("out of memory") }
+        let message = try DER.encode("the CSR") { i2d_re_X509_REQ_tbs(request, $0) }
+        X509_REQ_set0_signature(request, try signature.bits(of: message, by: sign))
+        let der = try DER.encode("the CSR") { i2d_X509_REQ(request, $0) }
+        return try der.withUnsafeBytes { try PEM.text("CERTIFICATE REQUEST", $0) }.text
     }
 
     /// An X509_NAME that the caller frees.
@@ -66,56 +78,17 @@ package enum SigningRequest {
     }
 
     private static func fill(
-        _ request: OpaquePointer, _ names: [AlternativeName], _ replaced: Certificate?, _ key: PublicKey,
+        _ request: OpaquePointer, _ subject: OpaquePointer, _ extensions: [CertificateExtension], _ key: PublicKey,
         _ context: LibraryContext
     ) throws(CryptoError) {
-        let subject = try subject(for: names, replaced, context)
-        defer { X509_NAME_free(subject) }
-        // An empty certificate collects the extension, which is critical without a subject (RFC 5280, 4.2.1.6).
+        // An empty certificate collects the extensions.
         guard let holder = X509_new_ex(context.pointer, nil) else { throw CryptoError("out of memory") }
         defer { X509_free(holder) }
-        try CertificateExtension.alternativeNames(names, isCritical: X509_NAME_entry_count(subject) == 0).add(
-            to: holder, in: context)
+        for part in extensions { try part.add(to: holder, in: context) }
         if let raw = key.raw { try raw.set.write(raw.bytes, to: X509_REQ_get_X509_PUBKEY(request)) }
         guard X509_REQ_set_version(request, 0) == 1, X509_REQ_set_subject_name(request, subject) == 1,
             key.raw != nil || X509_REQ_set_pubkey(request, key.pointer) == 1,
             X509_REQ_add_extensions(request, X509_get0_extensions(holder)) == 1
         else { throw CryptoError("OpenSSL cannot create the CSR") }
-    }
-
-    /// RSASSA-PSS-params (RFC 4055) with one hash of SHA-2, and a salt as long as its digest.
-    private static func pssParameters(_ hash: HashAlgorithm) throws(CryptoError) -> [UInt8] {
-        guard [.sha256, .sha384, .sha512].contains(hash) else {
-            throw CryptoError("CAs reject PSS with \(hash.rawValue)")
-        }
-        let identifier = Array(DigestInfo.prefix(hash).dropFirst(2).dropLast(2))
-        let mgf1: [UInt8] = [0xA1, 0x1C, 0x30, 0x1A, 0x06, 0x09, 0x2A, 0x86, 0x48, 0x86, 0xF7, 0x0D, 1, 1, 8]
-        let salt: [UInt8] = [0xA2, 3, 2, 1, UInt8(clamping: hash.length)]
-        return [[0x30, 0x34, 0xA0, 0x0F], identifier, mgf1, identifier, salt].flatMap(\.self)
-    }
-
-    private static func attach(
-        _ signature: [UInt8], _ scheme: SigningAlgorithm, _ identifier: String, to request: OpaquePointer
-    ) throws(CryptoError) {
-        guard let algorithm = X509_ALGOR_new() else { throw CryptoError("out of memory") }
-        defer { X509_ALGOR_free(algorithm) }
-        var parameter: (type: Int32, value: UnsafeMutableRawPointer?) = (V_ASN1_UNDEF, nil)
-        if case .rsaPKCS1 = scheme { parameter.type = V_ASN1_NULL }
-        if case .rsaPSS(let hash, _) = scheme {
-            parameter = (V_ASN1_SEQUENCE, .init(try ASN1String.make(V_ASN1_SEQUENCE, try pssParameters(hash))))
-        }
-        guard let object = OBJ_txt2obj(identifier, 0),
-            X509_ALGOR_set0(algorithm, object, parameter.type, parameter.value) == 1,
-            X509_REQ_set1_signature_algo(request, algorithm) == 1
-        else { throw CryptoError("OpenSSL cannot create the CSR") }
-        // OpenSSL drops trailing zero bits, unless it has decoded the string with its count of unused ones.
-        var der = try DEROctetString.encode([0] + signature)
-        der[0] = UInt8(V_ASN1_BIT_STRING)
-        let bits = der.withUnsafeBufferPointer { buffer in
-            var next = buffer.baseAddress
-            return d2i_ASN1_BIT_STRING(nil, &next, buffer.count)
-        }
-        guard let bits else { throw CryptoError("OpenSSL cannot create the CSR") }
-        X509_REQ_set0_signature(request, bits)
     }
 }

@@ -10,8 +10,7 @@ internal import OpenSSLCrypto
 /// limits of CAs above it are not known here.
 struct IssuerCertificate: Sendable {
     let certificate: Certificate
-    /// nil: the CA's certificate has none, so there is nothing to refer to.
-    let keyIdentifier: [UInt8]?
+
     /// In seconds since 1970.
     private let validity: ClosedRange<Int64>
     private let context: LibraryContext
@@ -22,7 +21,7 @@ struct IssuerCertificate: Sendable {
         }
         do {
             certificate = try Certificate(der: Array(der), in: context)
-            keyIdentifier = try certificate.subjectKeyIdentifier(in: context)
+
             validity = try certificate.validity(in: context)
             self.context = context
             switch try certificate.barToIssuing(in: context) {

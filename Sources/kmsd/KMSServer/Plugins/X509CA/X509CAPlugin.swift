@@ -21,9 +21,7 @@ struct X509CAPlugin: NativePlugin {
         try checkTrusted(subject.object, field: "subject_key")
         try checkTrusted(authority.object, field: "issuer_cert")
         let key = try IssuingKey(issuer, digest: request.digest, engine: call.core.engine)
-        // Of full length: 128 bits, all but two of them random.
-        let number = try CertificateDraft.serialNumber(bytes: 16, in: call.core.engine.context)
-        let certificate = try issue(request, subject, authority, key, number, call.core.engine.context)
+        let (certificate, number) = try issue(request, subject, authority, key, call.core.engine.context)
         let serial = Hex.text(number)
         try await call.core.recordUse(
             .signedCertificate, issuer.object, key.algorithm.label, call.context,
@@ -49,32 +47,19 @@ struct X509CAPlugin: NativePlugin {
 
     private func issue(
         _ request: X509CARequest, _ subject: LoadedKey, _ authority: LoadedKey, _ issuingKey: IssuingKey,
-        _ serialNumber: [UInt8], _ context: LibraryContext
-    ) throws -> Certificate {
+        _ context: LibraryContext
+    ) throws -> (certificate: Certificate, serialNumber: [UInt8]) {
         let subjectKey = try SubjectKey(subject, in: context)
         let parent = try IssuerCertificate(authority.object, key: issuingKey, in: context)
         let usages = try KeyUsages(request.keyUsage, extended: request.extendedKeyUsage, for: subjectKey.type)
         let now = Timestamp.now.seconds
-        let draft = CertificateDraft(
-            serialNumber: serialNumber, subject: request.subject.name, notBefore: now,
-            notAfter: try parent.end(of: request.lifetime, from: now), publicKey: subjectKey.publicKey,
-            extensions: extensions(request, parent, usages))
+        let draft = try CertificateDraft(
+            of: subjectKey.publicKey, subject: request.subject.name, names: request.names.all, usages: usages.keyUsage,
+            purposes: usages.purposes, validity: now...parent.end(of: request.lifetime, from: now),
+            issuer: parent.certificate, in: context)
         let certificate = try issuingKey.sign(draft, issuer: parent.certificate)
         try parent.check(certificate, for: usages.verifiablePurposes)
-        return certificate
-    }
-
-    private func extensions(
-        _ request: X509CARequest, _ parent: IssuerCertificate, _ usages: KeyUsages
-    ) -> [CertificateExtension] {
-        var extensions: [CertificateExtension] = [.isNoAuthority, .keyUsage(usages.keyUsage), .subjectKeyIdentifier]
-        if let identifier = parent.keyIdentifier { extensions.append(.authorityKeyIdentifier(identifier)) }
-        if !usages.purposes.isEmpty { extensions.append(.extendedKeyUsage(usages.purposes)) }
-        if !request.names.isEmpty {
-            // Critical where the subject is empty (RFC 5280 section 4.2.1.6).
-            extensions.append(.alternativeNames(request.names.all, isCritical: request.subject.isEmpty))
-        }
-        return extensions
+        return (certificate, draft.serialNumber)
     }
 }
 
