@@ -64,7 +64,7 @@ def test_an_upgrade_of_lego_keeps_the_account(site):
     use_lego(site, "5.3.1")
     remedy = site.renew("--force", "--new-key", code=6).partition("Run: ")[2]
     assert site.admin.public_key(site.key) == key
-    run("sh", "-c", remedy, env=site.renewer.env)
+    run("sh", "-c", remedy, env=site.renewer.env, input=b"y\n")
     site.renew("--force")
     revoke(site, "--yes", "--previous")
 

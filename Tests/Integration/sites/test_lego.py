@@ -91,6 +91,38 @@ def test_a_rate_limit_stops_one_site_until_the_cas_time(web, pebble, front, vers
     wait_until(lambda: run("pgrep", "-f", f"lego.*{front.url}/", check=False).returncode == 1, "the wrapped lego's end")
 
 
+@pytest.mark.parametrize(
+    ("status", "problem", "reason"),
+    [
+        (429, "rateLimited", "the CA's rate limit is reached (rateLimited: not now)"),
+        (503, "serverInternal", "the CA asks lego to retry later"),
+    ],
+    ids=["429", "503"],
+)
+def test_lego_5_does_not_sleep_through_the_cas_wait(web, pebble, front, status, problem, reason):
+    install_lego(web.folder, web.env, lego_command("5.10.3"))
+    web.add_site()
+    web.start()
+    web.adopt(web.enroll(), *web.renewal(pebble)[:-1], f"--acme-server={front.url}/dir")
+    web.kms.run_kmsctl("key", "rotate", web.sites()[0]["key"], "--yes")
+    # lego announces this as "1d10h".
+    wait = 34 * 3_600
+
+    def refuse(path, code, headers, body):
+        if path != "/order-plz":
+            return code, headers, body
+        error = {"type": f"urn:ietf:params:acme:error:{problem}", "detail": "not now", "status": status}
+        return status, [*headers, ("Retry-After", str(wait))], error
+
+    front.rewrite, start = refuse, time.time()
+    output = web("sync", code=6)
+    assert time.time() - start < 20
+    assert reason in output and "level=DEBUG" not in output
+    announced = datetime.fromisoformat(re.search(r"waits until (\S+Z)", output)[1]).timestamp()
+    assert announced == pytest.approx(start + wait, abs=60)
+    wait_until(lambda: run("pgrep", "-f", f"lego.*{front.url}/", check=False).returncode == 1, "the wrapped lego's end")
+
+
 @pytest.mark.parametrize("version", ["debian", "newest"])
 def test_an_error_has_the_cas_reason(site, pebble, version):
     site.use_lego(f'exec {lego_command(version)} "$@"')

@@ -3,6 +3,7 @@ import CommandSupport
 import FoundationEssentials
 import Glibc
 import KMSModel
+import KMSSupport
 
 /// What a run of lego prints. lego has no other way to report the CA's responses.
 package final class LegoLog {
@@ -39,7 +40,10 @@ package final class LegoLog {
     /// The last one.
     package private(set) var problem: Problem?
     /// The seconds that lego was about to sleep for the CA, if that is too long to wait.
-    private(set) var refusedWait: Int64?
+    var refusedWait: Int64? { announcedWait ?? (issuanceDeadline?.isOver == true ? 3_600 : nil) }
+    private var announcedWait: Int64?
+    /// While the CA issues, lego 5.8 and later sleep as long as it asks, silently and past their own timeout.
+    private var issuanceDeadline: Deadline?
     private(set) var confirmsRevocation: Bool = false
     private(set) var lacksProvider: Bool = false
     private(set) var validation: Validation = .complete
@@ -120,12 +124,21 @@ package final class LegoLog {
         if line.contains("Certificate was revoked.") || line.contains("The certificate has been revoked.") {
             confirmsRevocation = true
         }
-        let announced =
-            line.text(after: "): retrying in ") ?? line.text(after: "retrying request")?.text(after: "timeout=")
-        guard let seconds = announced.map(Self.seconds) else { return }
-        if line.contains("(status: 429)") { rateLimitedSeconds += seconds }
-        // lego's own back-off for an outage stays below a minute.
-        if rateLimitedSeconds > 5 || seconds > 60 { refusedWait = seconds }
+        if let timeout = line.text(after: "Waiting for certificates.")?.text(after: "timeout=").map(Self.seconds) {
+            issuanceDeadline = Deadline(milliseconds: Int(timeout + timeout / 5) * 1_000)
+        }
+        guard let seconds = Self.wait(in: line).map(Self.seconds) else { return }
+        if line.contains("(status: 429)") || line.contains("acme: error: 429") { rateLimitedSeconds += seconds }
+        // lego's own back-off stays below a minute for an outage, and below two for a validation.
+        let usual: Int64 = line.contains("Validation retrying.") ? 120 : 60
+        if rateLimitedSeconds > 5 || seconds > usual { announcedWait = seconds }
+    }
+
+    /// lego 4, lego 5 and lego 5.10 each have their own form.
+    private static func wait(in line: String) -> Substring? {
+        let isRetry = line.contains("msg=Retry. ") || line.contains("Validation retrying.")
+        if isRetry, let field = line.ranges(of: " duration=").last { return line[field.upperBound...] }
+        return line.text(after: "): retrying in ") ?? line.text(after: "retrying request")?.text(after: "timeout=")
     }
 
     /// Reads lego 4's `[NAME] ERROR`, and lego 5's `[NAME: ERROR]`.
@@ -142,6 +155,7 @@ package final class LegoLog {
         // Go's syntax for an error that wraps the problem.
         if let end = detail?.firstRange(of: "\", err:(")?.lowerBound { detail = detail?[..<end] }
         // lego 5 quotes the whole error, and puts each name's part in brackets.
+        if let field = detail?.ranges(of: " duration=").last { detail = detail?[..<field.lowerBound] }
         if line.contains(" error=\""), var quoted = detail, quoted.hasSuffix("\"") {
             quoted.removeLast()
             if quoted.hasSuffix("]") { quoted.removeLast() }
@@ -151,9 +165,9 @@ package final class LegoLog {
         return Problem(type: String(type), detail: Output.printable(bounded))
     }
 
-    /// Reads a duration of Go, such as `24h0m0s`, and rounds it up.
+    /// Reads a duration of Go, such as `24h0m0s`, or lego's `1d10h`, and rounds it up.
     private static func seconds(_ text: Substring) -> Int64 {
-        let units: [Substring: Double] = ["h": 3_600, "m": 60, "s": 1]
+        let units: [Substring: Double] = ["d": 86_400, "h": 3_600, "m": 60, "s": 1]
         let word = text.prefix { !$0.isWhitespace }
         let parts = zip(word.split(whereSeparator: \.isLetter), word.split { !$0.isLetter })
         let total = parts.reduce(0) { $0 + (Double($1.0) ?? 0) * (units[$1.1] ?? 0) }
