@@ -170,6 +170,7 @@ struct KeyTransferTests {
         var rsa = Sobject(kid: nil, name: nil, objType: .rsa, keyOps: [.unwrapKey])
         rsa.pubKey = Data(base64Encoded: Self.wrappingKey, options: .ignoreUnknownCharacters)
         server.script("GET /sys/v1/groups", text: #"[{"group_id": "web", "name": "web"}]"#)
+        server.script("GET /sys/v1/apps", text: "[]")
         try server.script("POST /crypto/v1/keys", rsa)
         try server.script("POST /crypto/v1/unwrapkey", source.objects[0])
         _ = try FortanixDestination(server.client(), group: nil)

@@ -50,7 +50,9 @@ struct LegoTests {
     @discardableResult
     private func order(with lego: Lego) throws -> Validation {
         try lego.checkReady()
-        return try state.withScratchDirectory { try lego.order("a CSR", for: chain.names, in: $0) }
+        let kms = try MemoryKMS()
+        let request = try CSR(for: chain.names, key: kms.key("www"), kms)
+        return try state.withScratchDirectory { try lego.order(request, for: chain.names, in: $0) }
     }
 
     private func recorded(_ name: String) throws -> String {
@@ -70,6 +72,26 @@ struct LegoTests {
         #expect(
             try recorded("arguments")
                 == "--path \(directory) --csr \(directory)/request.csr \(account) \(options) --cert.timeout=300 run\n")
+    }
+
+    @Test(arguments: [
+        (
+            #"msg=Retry. error="acme: error: 429 :: POST :: u :: urn:ietf:params:acme:error:rateLimited :: later" duration=1d10h"#,
+            122_400
+        ),
+        (
+            #"msg=Retry. error="acme: error: 503 :: POST :: u :: urn:lego:params:acme:error:unmarshal" duration=1m29s336ms499138ns"#,
+            89
+        ),
+        (#"msg="Validation retrying." error="no response (status=pending)" duration=1h31m20s199ms218406ns"#, 5_480),
+        (#"msg="Validation retrying." error="no response (status=pending)" duration=1m15s"#, 0),
+        (#"msg=Retry. error="acme: error: 500" duration=250ms"#, 0),
+    ])
+    func aLongWaitOfLego5EndsTheOrder(line: String, seconds: Int64) throws {
+        let error = #expect(throws: (any Error).self) {
+            try order(with: lego(version: 5, minor: 10, prints: "level=DEBUG " + line, status: 1))
+        }
+        #expect((error as? OrderDeferral)?.seconds ?? 0 == seconds)
     }
 
     /// With these, lego would generate a key of its own, or write to another directory.

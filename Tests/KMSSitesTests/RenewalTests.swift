@@ -15,7 +15,7 @@ private let hour: Int64 = 3_600
 private let lifetimes: [Int64] = [12 * hour, 160 * hour, 47 * day, 90 * day, 365 * day]
 
 /// The suite is also the CA. It certifies the newest version of the key.
-final class RenewalTests: ACMEClient {
+final class RenewalTests: Issuer {
     enum Fault: CaseIterable { case refusesOrders, wrongName, untrusted, alwaysSuggestsRenewal }
 
     private let clock = ManualClock()
@@ -58,7 +58,7 @@ final class RenewalTests: ACMEClient {
             clockOffset: timeSource == "CA" ? -skew : nil, window: fault == .alwaysSuggestsRenewal ? 0...1 : suggested)
     }
 
-    func order(_ request: String, for names: [AlternativeName], in directory: String) throws -> Validation {
+    func order(_ request: CSR, for names: [AlternativeName], in directory: String) throws -> Validation {
         orders.append(clock.time.seconds)
         guard fault != .refusesOrders else { throw CommandFailure(.issuance, "refused") }
         let key = try #require(kms.versions.last)
@@ -85,7 +85,7 @@ final class RenewalTests: ACMEClient {
         }
         var job = RenewalJob(
             key: "www", store: ChainStore(file: nil),
-            acme: ACMESettings(options: try LegoOptions([]), stateDirectory: folder.path),
+            source: .acme(ACMESettings(options: try LegoOptions([]), stateDirectory: folder.path)),
             state: try RenewalState(directory: folder.path, key: "www"), rules: rules, connect: { self.kms })
         job.client = { _ in self }
         job.kmsTime = { self.timeSource == "KMS" ? self.clock.time.seconds : nil }

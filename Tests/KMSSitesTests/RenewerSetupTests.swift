@@ -20,6 +20,7 @@ private struct Entry: RenewerEntry {
 
     func checkIdentity() throws { if isStopped { throw failure } }
     func credential(replacing: Bool, saved: Secret?) throws -> Secret? { throw failure }
+    func permit(_ authority: Authority) {}
     func connection() throws -> SavedConnection { throw failure }
     func publish(_ new: RenewerRecord) throws -> Bool { throw failure }
     func remove() {}

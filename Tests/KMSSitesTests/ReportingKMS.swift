@@ -42,7 +42,7 @@ final class ReportingKMS: KeyManager {
 
     /// The key has a second name, under which it has no chain.
     func key(_ name: String) throws -> Sobject {
-        guard name.hasPrefix("www") || name == "disk-example-com" else {
+        guard name.hasPrefix("www") || ["disk-example-com", "own"].contains(name) else {
             throw CommandFailure(.notFound, "there is no such key")
         }
         return try base.key(name)
@@ -59,6 +59,7 @@ final class ReportingKMS: KeyManager {
 
     private var base: any KeyManager { memory }
     var isShared = false
+    var chainFolder: ChainFolder?
     var isAtFallbackNode: Bool { base.isAtFallbackNode }
     var hasVersionIDs: Bool { base.hasVersionIDs }
     var hasPagedInventory: Bool { base.hasPagedInventory }

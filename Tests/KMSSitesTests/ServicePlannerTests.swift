@@ -49,8 +49,8 @@ struct ServicePlannerTests {
     @Test func aKnownProgramNeedsNoAddress() throws {
         let probe = try plan("postfix").probe
         #expect(
-            probe.address.text == "127.0.0.1:25" && probe.startTLS == .smtp && probe.serverName == "www.example.com")
-        #expect(try plan().probe.startTLS == nil)
+            probe?.address.text == "127.0.0.1:25" && probe?.startTLS == .smtp && probe?.serverName == "www.example.com")
+        #expect(try plan().probe?.startTLS == nil)
     }
 
     @Test func anotherSiteIsNeitherDisplacedNorTakenForThisOne() throws {
@@ -63,7 +63,7 @@ struct ServicePlannerTests {
 
     @Test func aNewListenerIsNotTested() throws {
         let service = try plan { ($0.address, $0.reloadCommand, $0.isNewListener) = ("9999", "false", true) }
-        #expect(service.probe.address.text == "127.0.0.1:9999")
+        #expect(service.probe?.address.text == "127.0.0.1:9999")
     }
 
     @Test func eachMistakeIsRefusedWithItsRemedy() throws {

@@ -14,7 +14,7 @@ import TestSupport
 import Testing
 
 /// The renewer of a simulated server's site, whose key was imported. Its files are real, and its CA is a fake.
-final class SimulatedRenewer: ACMEClient {
+final class SimulatedRenewer: Issuer {
     struct Order {
         let time: Int64
         let publicKey: [UInt8]
@@ -98,9 +98,9 @@ final class SimulatedRenewer: ACMEClient {
 
     func advice(on chain: CertificateChain?) -> RenewalAdvice { RenewalAdvice() }
 
-    func order(_ request: String, for names: [AlternativeName], in directory: String) throws -> Validation {
+    func order(_ request: CSR, for names: [AlternativeName], in directory: String) throws -> Validation {
         try onRequest()
-        let key = try Self.publicKey(in: request)
+        let key = request.publicKey
         let succeeds = isCAUp && provider != "broken" && !names.contains { $0.text == refusedName }
         web.clock.advance(seconds: 1)
         let now = web.clock.time.seconds
@@ -140,12 +140,6 @@ final class SimulatedRenewer: ACMEClient {
         try onRequest()
     }
 
-    /// The SubjectPublicKeyInfo of a P-256 key has 91 bytes, and always the same start.
-    static func publicKey(in request: String) throws -> [UInt8] {
-        let der = try #require(Data(base64Encoded: request.split(separator: "\n").dropFirst().dropLast().joined()))
-        let start = try #require(der.firstRange(of: [0x30, 0x59, 0x30, 0x13])).lowerBound
-        return Array(der[start...].prefix(91))
-    }
 }
 
 extension SiteRotation {
@@ -160,9 +154,9 @@ extension SiteRotation {
 
 extension TestCA {
     /// The same certificate for the key of a CSR, which a test order does not take from the KMS.
-    func reissue(_ model: Certificate, for request: String) throws -> Certificate {
+    func reissue(_ model: Certificate, for request: CSR) throws -> Certificate {
         let context = try TestContext.get()
-        let publicKey = try SimulatedRenewer.publicKey(in: request)
+        let publicKey = request.publicKey
         let chain = try CertificateChain(model, candidates: [])
         return try CertificateDraft(
             serialNumber: CertificateDraft.serialNumber(bytes: 8, in: context),

@@ -322,7 +322,7 @@ extension SimulatedServer: ServerControl {
     func response(to probe: HTTPProbe) -> HTTPProbe.Response { challengeResponse }
 }
 
-extension SimulatedServer: ACMEClient {
+extension SimulatedServer: Issuer {
     var server: String { "https://ca.test/directory" }
     var settings: [String] { [] }
 
@@ -334,7 +334,7 @@ extension SimulatedServer: ACMEClient {
         return advice
     }
 
-    func order(_ request: String, for names: [AlternativeName], in directory: String) throws -> Validation {
+    func order(_ request: CSR, for names: [AlternativeName], in directory: String) throws -> Validation {
         onCall()
         defer { onCall() }
         guard isCAUp else { throw CommandFailure(.issuance, "the CA is down") }

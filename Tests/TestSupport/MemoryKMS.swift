@@ -75,6 +75,7 @@ package final class MemoryKMS: KeyManager {
     package var isAtFallbackNode = false
     package let hasVersionIDs = false
     package var isShared = false
+    package var chainFolder: ChainFolder?
     package var hasPagedInventory = false
     package var hasFixedAlgorithms = false
     package let remedies = Configuration.Slot().remedies
@@ -134,6 +135,10 @@ package final class MemoryKMS: KeyManager {
             enabled: !disabledVersions.contains(index), publicOnly: false)
         (key.ellipticCurve, key.pubKey) = (.nistP256, Data(try versions[index].subjectPublicKeyInfo()))
         key.origin = importedVersions.contains(index) ? .external : .fortanixHSM
+        if hasPagedInventory, index > 0 {
+            key.links = ObjectLinks()
+            key.links?.replaced = "\(index - 1)"
+        }
         switch ending {
         case .scheduled:
             key.deactivationDate = endDates[index].map(Timestamp.init(seconds:))

@@ -32,8 +32,13 @@ package enum Role: String, Sendable {
 /// A place for keys, with one set of permissions.
 package struct KeyGroup: Sendable {
     package let name: String
-    /// Whether kmsctl has created it.
+    /// Whether kmsctl has created it for web servers.
     package let isOwn: Bool
+
+    package var isForAuthority: Bool { name.hasPrefix(Self.authorityPrefix) }
+
+    /// One line of a policy covers the groups of all CAs.
+    package static var authorityPrefix: String { "kms-ca/" }
 }
 
 /// A KMS in which kmsctl creates groups, roles and policies. It changes and deletes only those that it has created.
@@ -52,6 +57,9 @@ package protocol RoleAdministration: Sendable {
     func groups(deadline: Deadline) throws(BackendError) -> [KeyGroup]
 
     func createGroup(_ name: String, deadline: Deadline) throws(BackendError)
+
+    /// Lets a renewer sign with the key of a CA.
+    func permit(_ renewer: RoleHolder, toSignAs authority: String, deadline: Deadline) throws(BackendError)
 
     /// Deletes the group if kmsctl has created it, and it has neither a key nor a holder.
     func deleteUnusedGroup(_ name: String, deadline: Deadline) throws(BackendError)

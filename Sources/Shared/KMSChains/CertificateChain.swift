@@ -55,7 +55,7 @@ package struct CertificateChain {
     var top: Certificate { issuersByPath.first?.last ?? leaf }
 
     /// The certificates as they were read. They differ from `der` once one of several paths has expired.
-    var givenDER: [[UInt8]] { [leaf.der] + candidates.map(\.der).filter { $0 != leaf.der } }
+    package var givenDER: [[UInt8]] { [leaf.der] + candidates.map(\.der).filter { $0 != leaf.der } }
 
     /// The trust anchor, if it was among the candidates.
     var root: Certificate? {
@@ -113,6 +113,12 @@ package struct CertificateChain {
     package var publicKeyDigest: String { digest(of: publicKeyInfo) }
 
     package var issuerName: String { leaf.issuerText(in: context) }
+
+    /// Whether only a TLS client can have it.
+    package var isOnlyForClients: Bool {
+        (try? leaf.allows(.clientAuthentication, in: context) && !leaf.allows(.serverAuthentication, in: context))
+            == true
+    }
 
     func digest(of bytes: [UInt8]) -> String {
         String(decoding: Hex.encode((try? Digest.hash(bytes, .sha256, in: context)) ?? []), as: UTF8.self)

@@ -41,7 +41,7 @@ extension CertificateRules {
             do {
                 try checkDates(issuer, "")
                 try checkStrength(issuer, "")
-                return try leaf.objection(trusting: issuer, through: issuers, in: context) == nil
+                return try leaf.objection(trusting: issuer, through: issuers, for: purpose, in: context) == nil
             } catch {
                 return false
             }

@@ -8,6 +8,9 @@ package struct CertificateRules {
     /// Also a common name where there is no alternative name.
     var acceptsCommonName: Bool
 
+    /// What the certificates are for.
+    package var purpose: Certificate.Purpose = .serverAuthentication
+
     /// Seconds since 1970.
     package var now: Int64 { clock().seconds + clockCorrection }
     /// The seconds by which the clock is known to be slow.
@@ -23,6 +26,13 @@ package struct CertificateRules {
     ) {
         (self.context, self.acceptsCommonName, self.clock) = (context, acceptsCommonName, clock)
         self.anchors = anchors ?? TrustAnchors(in: context)
+    }
+
+    /// The same rules for a TLS client's certificates, or for a server's.
+    package func forClient(_ isClient: Bool) -> CertificateRules {
+        var rules = self
+        rules.purpose = isClient ? .clientAuthentication : .serverAuthentication
+        return rules
     }
 
     func checkDates(_ certificate: Certificate, _ name: String) throws {

@@ -28,10 +28,28 @@ package struct ChainNotes: Codable, Equatable {
     package var storedAt: UInt32?
     /// The name of each key by the digest of its public key, once a site has had keys of different names.
     package var keyNames: [String: String]?
+    /// The expiry of each of the site's revoked certificates, by the start of its fingerprint. Later chains inherit them.
+    var revocations: [String: Int64]?
+    /// A CA's certificate and its issuers, in a KMS that stores no such certificate with a key.
+    package var authority: [Data]?
 }
 
 extension CertificateChain {
     private static var maxHistory: Int { 3 }
+
+    /// As many as fit into the notes.
+    private static var maxRevocations: Int { 32 }
+
+    /// Whether its notes say that this or an earlier certificate of the site is revoked.
+    package func listsAsRevoked(_ other: CertificateChain) -> Bool {
+        notes.revocations?[String(other.fingerprint.prefix(16))] != nil
+    }
+
+    package mutating func listAsRevoked(_ other: CertificateChain) {
+        let latest = (notes.revocations ?? [:]).sorted { $0.value > $1.value }.prefix(Self.maxRevocations - 1)
+        notes.revocations = Dictionary(latest.map { ($0.key, $0.value) }) { first, _ in first }
+        notes.revocations?[String(other.fingerprint.prefix(16))] = other.expiry
+    }
 
     package var standing: ChainStanding {
         ChainStanding(renewal: notes.site?.renewal.rawValue, isSnapshot: notes.isSnapshot, replacedBy: notes.replacedBy)

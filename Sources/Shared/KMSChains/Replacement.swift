@@ -28,6 +28,8 @@ package struct Replacement {
         chain.notes.site = current?.notes.site ?? new.notes.site
         let wantedNames = chain.notes.site?.wantedNames ?? []
         if Set(chain.names.map(\.text)).isSuperset(of: wantedNames) { chain.notes.site?.wantedNames = nil }
+        let revocations = current?.notes.revocations?.filter { $0.value > rules.now }
+        if revocations?.isEmpty == false { chain.notes.revocations = revocations }
         if current?.notes.isRestored == true { chain.notes.predecessor = current?.fingerprint }
         if let time = current?.notes.downgradeAllowedAt, time > rules.now - Self.decisionLifetime {
             chain.notes.downgradeAllowedAt = time
@@ -51,18 +53,18 @@ package struct Replacement {
         }
     }
 
-    /// Why the new chain is worse than the current one. Only the dates matter if that is not a TLS server's.
+    /// Why the new chain is worse than the current one. Only the dates matter if that is for another purpose.
     package var downgrade: ChainProblem? {
         guard let current else { return nil }
-        let isServers = (try? current.leaf.isForServers(in: rules.context)) == true && !current.names.isEmpty
+        let isInUse = (try? current.leaf.allows(rules.purpose, in: rules.context)) == true && !current.names.isEmpty
         switch flaw {
         case let flaw? where flaw.cause == .expired || flaw.cause == .notYetValid:
             if current.validity.contains(rules.now) { return flaw }
         case let flaw? where flaw.cause == .unusable:
-            if isServers, rules.flaw(of: current) == nil { return flaw }
+            if isInUse, rules.flaw(of: current) == nil { return flaw }
         default: break
         }
-        guard isServers, !current.isPlaceholder else { return nil }
+        guard isInUse, !current.isPlaceholder else { return nil }
         if let problem = earlyExpiry(comparedWith: current) { return problem }
         let names = current.alternativeNames.isEmpty ? chain.names : chain.alternativeNames
         let unserved = Set(usedNames.notCovered(by: current.names))
@@ -81,7 +83,8 @@ package struct Replacement {
     /// A CA whose certificates always last only hours is accepted, because the current one then expires soon too.
     private func earlyExpiry(comparedWith current: CertificateChain) -> ChainProblem? {
         let expiresSoon: Bool = chain.expiry < rules.now + Self.minRemainingTime
-        guard expiresSoon, !isRestored, current.expiry > rules.now + 86_400 else { return nil }
+        let isChosen = isRestored || chain.notes.site?.isFromOwnCA(chain) == true
+        guard expiresSoon, !isChosen, current.expiry > rules.now + 86_400 else { return nil }
         return ChainProblem(
             .expiresSoon,
             "the new certificate expires on \(Timestamp(seconds: chain.expiry).rfc3339), and the current one only on "
@@ -91,8 +94,9 @@ package struct Replacement {
 
     /// A refusal would let the site expire, because public CAs no longer issue this usage.
     private var lostClientUse: String? {
-        guard let current, (try? current.leaf.isForClients(in: rules.context)) == true,
-            (try? chain.leaf.isForClients(in: rules.context)) == false
+        guard let current, !current.isPlaceholder,
+            (try? current.leaf.allows(.clientAuthentication, in: rules.context)) == true,
+            (try? chain.leaf.allows(.clientAuthentication, in: rules.context)) == false
         else { return nil }
         return "warning: unlike the current certificate, the new one lacks clientAuth. If it is also a client"
             + " certificate, as in proxy_ssl_certificate, use another one there"

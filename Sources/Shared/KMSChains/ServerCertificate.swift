@@ -52,10 +52,11 @@ package struct ServerCertificate {
         }
         try checkKey()
         for (index, certificate) in chain.enumerated() { try rules.checkStrength(certificate, Self.name(index)) }
-        guard try chain[0].isForServers(in: rules.context) else {
+        guard try chain[0].allows(rules.purpose, in: rules.context) else {
+            let role = rules.purpose == .serverAuthentication ? "server" : "client"
             throw ChainProblem(
-                .unusable, "the certificate is not for TLS servers: its (extended) key usage forbids it",
-                remedy: "Use a certificate for server authentication.")
+                .unusable, "the certificate is not for TLS \(role)s: its (extended) key usage forbids it",
+                remedy: "Use a certificate for \(role) authentication.")
         }
         guard try chain[0].allowsSignatures(in: rules.context) else {
             throw ChainProblem(
@@ -64,7 +65,7 @@ package struct ServerCertificate {
         }
         for path in try paths() {
             guard let top = path.dropFirst().last,
-                try chain[0].objection(trusting: top, through: path, in: rules.context) != nil
+                try chain[0].objection(trusting: top, through: path, for: rules.purpose, in: rules.context) != nil
             else { continue }
             throw ChainProblem(
                 .unusable, "the constraints of an intermediate do not permit the certificate",

@@ -31,7 +31,22 @@ package struct SiteRecord: Equatable, Sendable {
         }
     }
 
+    /// The site's CA, if its key is in the KMS. This only informs; the renewer's `Grant` decides what is certified.
+    package struct Issuer: Codable, Equatable, Sendable {
+        package let name: String
+        /// The CA's subject, as `CertificateChain.issuerName` has it.
+        package let subject: String
+        package let isForClient: Bool
+
+        package init(name: String, subject: String, isForClient: Bool) {
+            self.name = name
+            self.subject = subject
+            self.isForClient = isForClient
+        }
+    }
+
     package var renewal: Renewal
+    package var issuer: Issuer?
     /// The web server whose adoption stored it.
     package var adoptedBy: String?
     /// The CA's directory, and what to ask it for.
@@ -48,17 +63,25 @@ package struct SiteRecord: Equatable, Sendable {
     package init(_ renewal: Renewal) { self.renewal = renewal }
 
     /// Whether the web servers answer the CA's HTTP challenges for it.
-    package var usesHTTPChallenge: Bool { renewal == .renewer && needsDNS != true }
+    package var usesHTTPChallenge: Bool { renewal == .renewer && issuer == nil && needsDNS != true }
+
+    package var isForClient: Bool { issuer?.isForClient == true }
+
+    /// Whether the site's own CA is named as the chain's issuer.
+    package func isFromOwnCA(_ chain: CertificateChain) -> Bool {
+        issuer.map { $0.subject == chain.issuerName } ?? false
+    }
 }
 
 extension SiteRecord: Codable {
     private enum CodingKeys: CodingKey {
-        case renewal, adoptedBy, acmeServer, hasFallback, wantedNames, needsDNS, compromise
+        case renewal, issuer, adoptedBy, acmeServer, hasFallback, wantedNames, needsDNS, compromise
     }
 
     package init(from decoder: any Decoder) throws {
         let members = try decoder.container(keyedBy: CodingKeys.self)
         renewal = try members.decode(Renewal.self, forKey: .renewal)
+        issuer = try members.decodeIfPresent(Issuer.self, forKey: .issuer)
         adoptedBy = try members.decodeIfPresent(String.self, forKey: .adoptedBy)
         acmeServer = try members.decodeIfPresent(String.self, forKey: .acmeServer)
         hasFallback = try members.decodeIfPresent(Bool.self, forKey: .hasFallback)
@@ -71,6 +94,7 @@ extension SiteRecord: Codable {
     package func encode(to encoder: any Encoder) throws {
         var members = encoder.container(keyedBy: CodingKeys.self)
         try members.encode(renewal, forKey: .renewal)
+        try members.encodeIfPresent(issuer, forKey: .issuer)
         try members.encodeIfPresent(adoptedBy, forKey: .adoptedBy)
         try members.encodeIfPresent(acmeServer, forKey: .acmeServer)
         try members.encodeIfPresent(hasFallback, forKey: .hasFallback)
@@ -101,6 +125,12 @@ extension CertificateChain {
 
     package var isPlaceholder: Bool {
         leaf.namesIssuer(leaf) && NameAttribute.all(of: leaf.subject) == [Self.placeholderName]
+    }
+
+    /// Whether it is a CA's. `openssl req -x509` marks a server's self-signed certificate as one too.
+    package var isAuthority: Bool {
+        leaf.isAuthority && notes.site == nil && names.isEmpty
+            && NameAttribute.all(of: leaf.subject)?.contains(.commonName("localhost")) != true
     }
 
     /// The names that a CA has certified. A placeholder has none.

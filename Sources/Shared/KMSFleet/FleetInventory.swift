@@ -16,6 +16,7 @@ package struct FleetInventory: Sendable {
         package let storedAt: Int64
         package let compromisedAt: Int64?
         package let isRolledBack: Bool
+        let isAuthority: Bool
 
         package init(_ chain: CertificateChain, storedAt: Int64) {
             names = chain.names.map(\.text)
@@ -28,6 +29,7 @@ package struct FleetInventory: Sendable {
             self.storedAt = storedAt
             compromisedAt = chain.notes.site?.compromise?.time
             isRolledBack = chain.notes.isRestored == true
+            isAuthority = chain.isAuthority
         }
     }
 

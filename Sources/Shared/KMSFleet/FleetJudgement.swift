@@ -34,6 +34,13 @@ package struct FleetJudgement: Sendable {
         }
         for tally in tallies where tally.isSite && view.isVisible(tally.key.groupID) {
             let group: String = tally.key.groupID
+            if let chain = tally.key.chain, chain.isAuthority, !tally.isServed {
+                let authority = FleetTable.Authority(
+                    key: tally.key.name, group_id: group, not_before: chain.validity.lowerBound,
+                    not_after: chain.validity.upperBound)
+                table.authorities = (table.authorities ?? []) + [authority]
+                continue
+            }
             let renewer: SiteTally.RenewerState = renewerStates[group] ?? .missing
             currentValidity[tally.key.name] = tally.certificate.validity
             table.sites.append(tally.row(group: view.inventory.groups[group], renewer: renewer, at: view.clock.now))

@@ -123,8 +123,17 @@ package struct FleetTable: Codable, Sendable {
         }
     }
 
+    /// A key with a CA's certificate.
+    package struct Authority: Codable, Sendable {
+        package let key: String
+        package let group_id: String?
+        let not_before: Int64
+        let not_after: Int64
+    }
+
     package var sites: [Site] = []
     package var servers: [Server] = []
+    package var authorities: [Authority]?
     /// The console's headings.
     package var site_troubles: [Trouble]?
     package var server_troubles: [Trouble]?

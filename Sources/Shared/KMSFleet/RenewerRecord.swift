@@ -18,6 +18,10 @@ package struct RenewerRecord: Codable, Equatable, Sendable {
     /// The web servers' port at which the CA's HTTP challenges arrive.
     package var httpPort: UInt16
     private var importedKeys: ImportedKeyPolicy?
+    /// Whether it only issues with CAs in the KMS.
+    package var lacksACME: Bool?
+
+    package var usesACME: Bool { lacksACME != true }
 
     package var keyPolicy: ImportedKeyPolicy { importedKeys ?? ImportedKeyPolicy(.keep) }
 

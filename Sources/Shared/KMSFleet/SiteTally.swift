@@ -55,6 +55,8 @@ struct SiteTally {
         }
     }
 
+    var isServed: Bool { reportedName != nil }
+
     var isSite: Bool {
         guard case .missing = key.stored else { return true }
         return reportedName != nil || renewalFailure != nil

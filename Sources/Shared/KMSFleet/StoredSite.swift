@@ -20,6 +20,8 @@ package struct StoredSite {
     /// Nil for a chain that was imported by hand, or renewed by `cert renew`.
     package var record: SiteRecord? { chain.notes.site }
 
+    package var isForClient: Bool { record?.isForClient == true }
+
     /// The name for people.
     package var title: String { chain.names.first?.text ?? key }
 

@@ -8,6 +8,8 @@ package struct Expiry: Sendable {
 
     /// Status fails from here on. ACME clients renew earlier: when a third of the lifetime, or 30 days, are left.
     package static var overdue: Expiry { Expiry(seconds: 20 * 86_400, share: 1 / 4) }
+    /// Status fails for a CA of our own. Its clients need time to install the next certificate.
+    package static var authority: Expiry { Expiry(seconds: 90 * 86_400, share: 1 / 4) }
     /// The console highlights an end from here on, whatever the lifetime.
     package static var console: Expiry { Expiry(seconds: 30 * 86_400, share: 1) }
     /// The agents poll more often, and log the event `expiring`. The module logs the end of a key.

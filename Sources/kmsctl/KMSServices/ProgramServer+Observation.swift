@@ -23,16 +23,21 @@ extension ProgramServer {
             return
         }
         seen.probe = service.probe
-        seen.flaw = Replacement(of: nil, by: chain, rules: observer.host.rules).flaw
+        seen.flaw = Replacement(of: nil, by: chain, rules: observer.host.rules.forClient(site.isClient)).flaw
+        facts.isChecked = true
         facts.needsRestart = needsRestart(service)
         facts.isNamedInConfiguration = !programs.users.users(of: service.file).isEmpty
-        if !service.isPending, let namedFiles {
+        if !service.isPending, !service.isClient, let namedFiles {
             let plan = EditPlan(service, chain, namedFiles)
             facts.defect = plan.defect
             facts.oldPlaces = plan.oldPlaces
         }
         do { try readFiles(of: service, into: &facts) } catch {
             seen.defect = seen.defect ?? .unusable(CommandFailure(error))
+        }
+        guard !service.isClient else {
+            seen.served = state.lacksCredential ? .pending : control(of: service).signs(for: service)
+            return
         }
         // A stopped program has been searched in vain, so an observer that waits for its start looks again.
         if run.wasStopped { programs.forgetSockets() }
@@ -41,7 +46,7 @@ extension ProgramServer {
             again: service.isPending || programs.access.searchesAgain)
         facts.listeners = listeners(of: facts.service, with: chain)
         let checks = facts.listeners.filter {
-            observer.checksEveryListener || !$0.hasMoved || $0.probe.serverName == service.probe.serverName
+            observer.checksEveryListener || !$0.hasMoved || $0.probe.serverName == service.probe?.serverName
         }
         .map { ListenerCheck($0, for: chain, control(of: service)) }
         run.wasStopped = checks.contains(where: \.isStopped)

@@ -7,7 +7,7 @@ import KMSSupport
 /// The end of a sync: the owed reload, the proofs, and the pause.
 extension ProgramServer {
     package func record(_ outcomes: [SiteSync.Outcome], in sync: SiteSync) throws {
-        let checked = outcomes.filter { $0.status.serviceFacts?.listeners.isEmpty == false }
+        let checked = outcomes.filter { $0.status.serviceFacts?.isChecked == true }
         guard !checked.isEmpty else { return }
         let reload = Result { try payReload(checked, in: sync) }
         var changed: [SiteSync.Outcome] = []
@@ -62,7 +62,8 @@ extension ProgramServer {
     private func record(_ facts: ServiceFacts, of outcome: SiteSync.Outcome) throws -> Bool {
         var service = facts.service
         let proven = facts.checks.filter(\.isProven).map(\.probe)
-        let wasProven = outcome.site.service?.listeners.contains(where: \.hasMoved) == true && !service.isPending
+        let hadProof = service.isClient || outcome.site.service?.listeners.contains(where: \.hasMoved) == true
+        let wasProven = hadProof && !service.isPending
         service.watched = service.listeners.filter { !facts.otherDefaults.contains($0.probe) }.map { old in
             var listener = old
             listener.hasMoved = old.hasMoved || proven.contains(old.probe)
@@ -72,10 +73,11 @@ extension ProgramServer {
         if hasMoved {
             if service.isPending { service.outdatedRun = nil }
             service.isPending = false
-            service.wasNamed = facts.isNamedInConfiguration
+            service.wasNamed = service.isClient ? nil : facts.isNamedInConfiguration
         }
         try service.save(in: FileTransaction())
         guard hasMoved else { return false }
+        guard !service.isClient else { return true }
         Output.note(
             "\(service.program) now serves \(service.host) with the key in the KMS, at \(Output.firstFew(service.addresses))"
         )

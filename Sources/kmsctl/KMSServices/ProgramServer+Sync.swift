@@ -55,7 +55,7 @@ extension ProgramServer {
         let isNew = replaced.contains { credentials[$0] != nil } || ![credentialSubject, ""].contains(earlier)
         if isNew { state.owesReload = true }
         try saveState()
-        let moved = services.filter { !$0.isPending }
+        let moved = services.filter { !$0.isPending && !$0.isClient }
         if !moved.isEmpty, replaced.contains(files.settingsFile) {
             for var service in moved {
                 service.outdatedRun = currentRun(of: service)
@@ -122,6 +122,7 @@ extension ProgramServer {
     /// A program has no test. If none of its listeners has taken the file, it would not start with it either.
     private func hasRejectedFile(_ status: SiteStatus, of service: Service) -> Bool {
         guard let facts = status.serviceFacts, facts.checks.allSatisfy(\.hasChain), !service.isPending,
+            !service.isClient,
             PrivateFile.exists(FileTransaction.backup(of: service.file)),
             let chain = try? CertificateChain(file: service.file)
         else { return false }

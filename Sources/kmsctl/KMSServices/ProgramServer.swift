@@ -38,7 +38,7 @@ package final class ProgramServer: Server {
     package var directory: String { programs.root }
     package var formerKeysFile: String { folder + "/former-keys" }
     /// A paused program need not start at a reboot.
-    package var unit: String? { state.paused.isEmpty ? services.first?.unit : nil }
+    package var unit: String? { state.paused.isEmpty ? services.first { !$0.isClient }?.unit : nil }
     package var checkCommand: String { "kmsctl service list" }
     package var followsOthers: Bool { true }
 
@@ -65,6 +65,7 @@ package final class ProgramServer: Server {
             var installed = InstalledSite(
                 service.name, of: site, at: name, origin: .added, certificateFile: service.file, keyFile: service.file)
             installed.isFollower = leader != nil
+            installed.isClient = service.isClient
             installed.record = service
             return installed
         }
@@ -84,17 +85,17 @@ package final class ProgramServer: Server {
         guard let service = site.service else { return [] }
         return listeners(of: service, with: chain).map(\.probe)
             .filter { state.paused[$0.address.text] == nil && ($0 == service.probe || $0.serverName != nil) }
-            .map { SiteListener($0, isExclusive: $0.serverName == service.probe.serverName) }
+            .map { SiteListener($0, isExclusive: $0.serverName == service.probe?.serverName) }
     }
 
     /// The site can drop a name, and another service can take over an address, as for a second instance.
     func listeners(of service: Service, with chain: CertificateChain) -> [ServiceListener] {
-        let taken = programs.all.filter { $0.program != service.program }.map(\.probe.address.port)
+        let taken = programs.all.filter { $0.program != service.program }.map(\.probe?.address.port)
         return service.listeners.filter { listener in
             let probe = listener.probe
             guard probe != service.probe else { return true }
-            let hasName = [nil, service.probe.serverName].contains(probe.serverName) || probe.isNamed(in: chain)
-            let isTaken = probe.address.port != service.probe.address.port && taken.contains(probe.address.port)
+            let hasName = [nil, service.probe?.serverName].contains(probe.serverName) || probe.isNamed(in: chain)
+            let isTaken = probe.address.port != service.probe?.address.port && taken.contains(probe.address.port)
             return hasName && !isTaken && probe.address.isLocal
         }
     }
@@ -104,7 +105,8 @@ package final class ProgramServer: Server {
     /// What identifies the present run: its unit's invocation, or else its processes with their start times.
     func currentRun(of service: Service) -> String? {
         if let run = service.currentRun { return run }
-        let ids = Set(programs.access.sockets().at(service.probe.address).flatMap(\.processIDs))
+        guard let address = service.probe?.address else { return nil }
+        let ids = Set(programs.access.sockets().at(address).flatMap(\.processIDs))
         guard !ids.isEmpty else { return nil }
         return ids.sorted().map { "\($0)@\(ProcessStatus.startTicks(of: String($0)) ?? 0)" }.joined(separator: " ")
     }

@@ -6,7 +6,7 @@ import KMSAdmin
 import KMSServing
 import KMSSupport
 
-/// A program other than NGINX that serves one site. This is its record.
+/// A program other than NGINX that serves one site, or has its client certificate. This is its record.
 package struct Service: Codable {
     package private(set) var format: Int = 1
     package let program: String
@@ -22,7 +22,8 @@ package struct Service: Codable {
     package var nginxConfiguration: String?
     /// Who loads the key.
     package let user: String
-    package internal(set) var probe: TLSProbe
+    /// Nil for a client, which has no listener.
+    package internal(set) var probe: TLSProbe?
     /// Each address and name at which it has been seen to serve the site. See `listeners`.
     var watched: [ServiceListener]?
     /// The addresses at which a search has looked for the site, and the fingerprint of the certificate at that time.
@@ -67,18 +68,21 @@ package struct Service: Codable {
     package var links: [String] { [certificatePath, keyPath].filter { $0 != file }.unique }
 
     /// The first is `probe`. Release 0.6.0 has recorded only that, and no proof.
-    package var listeners: [ServiceListener] { watched ?? [ServiceListener(probe)] }
+    package var listeners: [ServiceListener] { watched ?? [probe].compactMap(\.self).map(ServiceListener.init) }
+    package var isClient: Bool { probe == nil }
     package var addresses: [String] { listeners.map(\.probe.address.text).unique }
-    var known: ServiceProgram? { ServiceProgram.named(program) }
+    var known: ServiceProgram? { isClient ? nil : ServiceProgram.named(program) }
     var option: String { nginxConfiguration.map { " --nginx-conf " + $0.shellWord } ?? "" }
-    var linesRemedy: String { "Set the lines that `\(command)` prints, and restart \(program)." }
+    var linesRemedy: String {
+        isClient ? "Run `kmsctl doctor`." : "Set the lines that `\(command)` prints, and restart \(program)."
+    }
 
     /// The command that prints the lines for the program's configuration again.
-    package var command: String { "kmsctl service add \(program) --site \(host.shellWord)\(option)" }
+    package var command: String { "kmsctl service add \(program) --site \((isClient ? key : host).shellWord)\(option)" }
 
     /// Identifies the present run of its unit, and of that unit's instances. Nil if that is unknown.
     var currentRun: String? {
-        guard let unit, Systemd.isRunning else { return nil }
+        guard let unit, !isClient, Systemd.isRunning else { return nil }
         return try? Systemd.systemctl("show", "--value", "--property=InvocationID", "--", unit, unit + "@*")
             .split(separator: "\n").sorted().joined(separator: " ")
     }

@@ -121,6 +121,9 @@ extension ServiceChange {
             throw CommandFailure(
                 .input, "\(program) has had no sync yet", remedy: "Run `\(machine.syncCommand)` first.")
         }
+        guard !server.services.contains(where: \.isClient) else {
+            throw CommandFailure(.input, "\(program) is a client, which need not run", remedy: "It needs no pause.")
+        }
         let addresses = server.services.flatMap(\.listeners).map(\.probe.address).unique
         let stopped = addresses.filter { server.programs.sockets.at($0).isEmpty }
         let chosen = stopped.isEmpty ? addresses : stopped

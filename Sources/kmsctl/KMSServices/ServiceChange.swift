@@ -86,22 +86,24 @@ package struct ServiceChange {
     }
 
     private func check(_ service: Service, against siblings: [Service]) throws {
-        let address = service.probe.address
         for other in siblings where other.stem != service.stem {
-            guard (other.user, other.unit) == (service.user, service.unit) else {
+            guard (other.user, other.unit, other.isClient) == (service.user, service.unit, service.isClient) else {
                 throw CommandFailure(
                     .input, "\(other.program) serves \(other.host) with another user or unit",
                     remedy: "Use the same options, or another name for a second instance.")
             }
             // A site with an RSA and an EC certificate has two services.
-            guard service.known?.selectsByName == false, other.host != service.host,
+            guard let address = service.probe?.address, service.known?.selectsByName == false,
+                other.host != service.host,
                 other.addresses.contains(address.text)
             else { continue }
             throw CommandFailure(
                 .refused, "\(other.program) serves \(other.host) at \(address.text), and can have only one site there",
                 remedy: "Use one certificate with all names, or specify another --address.")
         }
-        guard let owner = services.first(where: { $0.program != service.program && $0.probe.address == address }) else {
+        guard let address = service.probe?.address,
+            let owner = services.first(where: { $0.program != service.program && $0.probe?.address == address })
+        else {
             return
         }
         throw CommandFailure(
@@ -119,10 +121,11 @@ package struct ServiceChange {
         rest.exceptedAddresses = []
         rest.credentialFiles = []
         guard var service = old, rest == ServiceRequest(program: request.program) else { return nil }
+        guard let own = service.probe?.address.text else { return request.address == nil ? service : nil }
         let excepted = try request.exceptedAddresses.map { try ServicePlanner.localAddress($0).text }
-        guard !excepted.contains(service.probe.address.text) else {
+        guard !excepted.contains(own) else {
             throw CommandFailure(
-                .input, "\(service.probe.address.text) is the service's own address",
+                .input, "\(own) is the service's own address",
                 remedy: "Specify another --address first.")
         }
         service.excepted = ((service.excepted ?? []) + excepted).unique
@@ -184,6 +187,11 @@ package struct ServiceChange {
                 return Followed(stem: stem, key: key, slot: access.slot.label, chain: chain)
             }
         }
+        // A client can have the name of a server.
+        let isListener = ServiceProgram.named(program) != nil
+        if isListener, found.contains(where: { !$0.chain.isOnlyForClients }) {
+            found.removeAll(where: \.chain.isOnlyForClients)
+        }
         // Of a site's RSA and EC certificates, a repeat means the one that the program has.
         let served = found.filter { site in services.contains { $0.program == program && $0.stem == site.stem } }
         if served.count == 1 { found = served }
@@ -210,7 +218,8 @@ package struct ServiceChange {
         let outcome = try sync.run(machine.installations.filter { $0.name == service.name }).first
         // A repeat must print the lines, also for a listener that fails.
         if let failure = outcome?.failure {
-            guard outcome?.status.observation.installed != nil, !(isNew && sync.failure != nil) else { throw failure }
+            guard outcome?.status.observation.installed != nil, !(isNew && sync.failure != nil), !service.isClient
+            else { throw failure }
             if !service.isPending { Output.note("warning: " + failure.sentence) }
         }
         return try Service.read(service.recordFile, below: root).get()

@@ -9,6 +9,7 @@ import KMSSupport
 struct ServiceFacts: ServerFacts {
     /// With the listeners that this check has found.
     var service: Service
+    var isChecked: Bool = false
     /// Those that count now, and the handshakes with them. A routine check leaves out further names that have moved.
     var listeners: [ServiceListener] = []
     var checks: [ListenerCheck] = []
@@ -83,6 +84,8 @@ struct ServiceFacts: ServerFacts {
                 "Start it, or see its log. If it is stopped on purpose, run `kmsctl service pause \(program)\(service.option)`. If it is gone, run `kmsctl service remove \(program)\(service.option)`.\(others)"
             )
         case .other: return difference(.notServed, cause, check)
+        case .notLoaded:
+            return difference(.handshakeFails, cause, rules.syncRemedy + " If it still fails, run `kmsctl doctor`.")
         case .handshakeFailed where needsRestart && !service.isPending:
             return difference(
                 .handshakeFails, cause, "Restart \(program). It has earlier KMS settings, which a reload keeps.")
@@ -117,7 +120,7 @@ struct ServiceFacts: ServerFacts {
             )
         }
         var remedy = service.linesRemedy
-        if checks.contains(where: \.isProven), first != service.probe.address.text {
+        if checks.contains(where: \.isProven), first != service.probe?.address.text {
             remedy +=
                 " If it only forwards that address, run `\(service.command) --except \(first.shellWord)`. Add a second instance under another name."
         }

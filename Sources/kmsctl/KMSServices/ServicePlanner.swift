@@ -56,6 +56,7 @@ package final class ServicePlanner {
                 .input, "\"\(name)\" cannot be a service's name",
                 remedy: "Use lowercase letters, digits and hyphens. For NGINX, run `kmsctl nginx adopt`.")
         }
+        if chain.isOnlyForClients { return try plan(client: request, host: host) }
         guard known != nil || (request.address != nil && (request.reloadCommand ?? request.unit) != nil) else {
             throw CommandFailure(
                 .input, "kmsctl does not know the program \(name)",
@@ -65,11 +66,7 @@ package final class ServicePlanner {
         }
         let unit = try unit(of: request, known)
         let user = request.user ?? known?.user ?? "root"
-        guard let account = getpwnam(user)?.pointee.pw_uid else {
-            throw CommandFailure(
-                .input, "there is no user \"\(user)\"",
-                remedy: "Install \(name), or specify with --user who loads its key.")
-        }
+        let account = try Self.account(user, of: name)
         let (probe, served) = try probe(of: request, known, host: host, chain: chain)
         guard !request.isGuess || served?.names.overlap(chain.names) == true else {
             throw CommandFailure(
@@ -82,18 +79,9 @@ package final class ServicePlanner {
             program: name, host: host, user: user, probe: probe,
             reloadCommand: request.reloadCommand ?? "systemctl try-reload-or-restart \((unit ?? name).shellWord)",
             unit: unit)
-        service.root = ModuleSettings.serviceFolder(below: searchRoot)
-        service.nginxConfiguration = instance
-        service.chainFile = request.chainFile.map { ChainDownloads.isURL($0) ? $0 : Target.absolute($0) }
-        service.certificateLink = try request.certificateFile.map { try checkedLink($0, of: service) }
-        service.keyLink = try request.keyFile.map { try checkedLink($0, of: service) }
+        try place(&service, for: request)
         service.excepted = try request.exceptedAddresses.map { try Self.localAddress($0).text }
         service.outdatedRun = service.currentRun
-        if service.hasForeignDropIn {
-            throw CommandFailure(
-                .input, "kmsctl did not write \(service.dropIn ?? "")",
-                remedy: "Delete it. kmsctl sets those variables.")
-        }
         if let command = request.reloadCommand { try check(reload: command, runs: !request.isNewListener) }
         let files = namedFiles[name] ?? NamedFiles(of: service, among: listeners, below: searchRoot)
         namedFiles[name] = files
@@ -101,6 +89,44 @@ package final class ServicePlanner {
         guard served != nil else { return service }
         let keys = [served?.publicKeyInfo].compactMap(\.self)
         return ListenerSearch(handshake).completing(service, for: chain, keys: keys, among: listeners, again: true)
+    }
+
+    /// A job reads its files at each start, so only a --reload-command disturbs it.
+    private func plan(client request: ServiceRequest, host: String) throws -> Service {
+        guard ServiceProgram.named(request.program) == nil, request.address == nil, request.startTLS == nil,
+            request.exceptedAddresses.isEmpty, !request.isNewListener
+        else {
+            throw CommandFailure(
+                .input, "\(host) has a client certificate, which no listener can serve",
+                remedy: "For a client, choose a name of your own, and omit --address. For a server, name its site.")
+        }
+        let user = request.user ?? "root"
+        _ = try Self.account(user, of: request.program)
+        var service = Service(
+            program: request.program, host: host, user: user, probe: nil,
+            reloadCommand: request.reloadCommand ?? "true",
+            unit: request.unit == nil ? nil : try unit(of: request, nil))
+        try place(&service, for: request)
+        if let command = request.reloadCommand { try check(reload: command, runs: false) }
+        return service
+    }
+
+    private static func account(_ user: String, of program: String) throws -> uid_t {
+        if let account = getpwnam(user)?.pointee.pw_uid { return account }
+        throw CommandFailure(
+            .input, "there is no user \"\(user)\"",
+            remedy: "Install \(program), or specify with --user who loads its key.")
+    }
+
+    private func place(_ service: inout Service, for request: ServiceRequest) throws {
+        service.root = ModuleSettings.serviceFolder(below: searchRoot)
+        service.nginxConfiguration = instance
+        service.chainFile = request.chainFile.map { ChainDownloads.isURL($0) ? $0 : Target.absolute($0) }
+        service.certificateLink = try request.certificateFile.map { try checkedLink($0, of: service) }
+        service.keyLink = try request.keyFile.map { try checkedLink($0, of: service) }
+        guard service.hasForeignDropIn else { return }
+        throw CommandFailure(
+            .input, "kmsctl did not write \(service.dropIn ?? "")", remedy: "Delete it. kmsctl sets those variables.")
     }
 
     private func unit(of request: ServiceRequest, _ known: ServiceProgram?) throws -> String? {
@@ -120,7 +146,7 @@ package final class ServicePlanner {
     /// The handshake at a further address of a service.
     func probe(of request: ServiceRequest, for service: Service, chain: CertificateChain) throws -> TLSProbe {
         var request = request
-        request.address = request.address ?? service.probe.address.text
+        request.address = request.address ?? service.probe?.address.text
         let address = try request.address.map(Self.localAddress)
         if request.startTLS == nil, let known = service.listeners.first(where: { $0.probe.address == address }) {
             return known.probe

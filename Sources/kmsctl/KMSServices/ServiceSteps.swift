@@ -9,7 +9,8 @@ import OpenSSLCrypto
 package struct ServiceSteps: Encodable {
     package let program: String
     package let site: String
-    package let address: String
+    /// Nil for a client.
+    package let address: String?
     let addresses: [String]
     let certificate_file: String
     let key_file: String
@@ -27,16 +28,25 @@ package struct ServiceSteps: Encodable {
         program = service.program
         site = service.host
         pending = service.isPending
-        address = service.probe.address.text
+        address = service.probe?.address.text
         addresses = service.addresses
         certificate_file = service.certificatePath
         key_file = service.keyPath
         variables = service.variables
         credential = Self.credentialAdvice(for: service, state)
-        commands = [service.unit.map { "systemctl restart \($0.shellWord)" }, "kmsctl nginx sync" + service.option]
-            .compactMap(\.self)
+        commands =
+            service.isClient
+            ? []
+            : [service.unit.map { "systemctl restart \($0.shellWord)" }, "kmsctl nginx sync" + service.option]
+                .compactMap(\.self)
         // With these lines, a program without a credential would not start.
         guard !state.lacksCredential else { return }
+        guard !service.isClient else {
+            let paths = ["certificate: \(certificate_file)", "key: \(key_file)"]
+            configuration = [ConfigurationEdit(.add, "its options", paths)]
+            if service.dropIn == nil { configuration.append(ConfigurationEdit(.add, "its environment", variables)) }
+            return
+        }
         let named =
             files.map { NamedFiles(roots: $0, services: service.root) }
             ?? NamedFiles(of: service, among: Listener.all())
@@ -95,6 +105,10 @@ package struct ServiceSteps: Encodable {
     package var lines: [String] {
         let advice = credential.map { $0.hasPrefix("`") ? "    " + $0.dropFirst().dropLast() : "  " + $0 }
         guard !configuration.isEmpty else { return ["\(program) cannot move to the KMS for \(site) yet."] + advice }
+        guard address != nil else {
+            let first = "\(program) has the client certificate of \(site), and sync keeps it current."
+            return [first] + configuration.flatMap(\.text) + advice
+        }
         // Appended lines go together.
         let edits = configuration.enumerated().flatMap { index, edit in
             let previous = index > 0 ? configuration[index - 1] : nil

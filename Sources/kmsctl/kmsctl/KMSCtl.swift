@@ -17,7 +17,8 @@ struct KMSCtl: ParsableCommand {
                 LoginCommand.self, LogoutCommand.self, PasswordCommand.self, UserCommand.self, GroupCommand.self,
                 AppCommand.self, ServerCommand.self, RenewerCommand.self, SiteCommand.self, NginxCommand.self,
                 ServiceCommand.self,
-                KeyCommand.self, CertificateCommand.self, PluginCommand.self, ApprovalCommand.self, AuditCommand.self,
+                KeyCommand.self, CertificateCommand.self, AuthorityCommand.self, PluginCommand.self,
+                ApprovalCommand.self, AuditCommand.self,
                 ConfigCommand.self,
                 StatusCommand.self, DoctorCommand.self, AgentCommand.self,
             ])

@@ -9,16 +9,18 @@ from contextlib import ExitStack
 from types import SimpleNamespace
 
 import pytest
-from any_backend import environment
+from any_backend import environment, make_backend
 from cloud_access import credential, option, printed, recorded_calls
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 from fleet import backends
 from managed import CLOUDS, Manager, full_access, kind, pem
+from renewer_host import key_digest
 from web_host import Host
 
 from advice import advised
 from certificates import HOST
+from clients.tls_client import both_versions
 from kms import toml
 from pages import code_block, examples, page_file, shown_output, shows
 from processes import clean_environment, output_of, run
@@ -193,7 +195,7 @@ def test_a_whole_life_with_the_printed_policies(hosts, web, backend, binaries, p
 
     outdated = chain_file.read_bytes()
     if kind(backend) == "aws":
-        assert "For a new key, add --key NEW" in web.kmsctl("site", "rotate", HOST, *as_admin, code=5)
+        assert "on the web server" in web.kmsctl("site", "rotate", HOST, *as_admin, code=5)
     web.kmsctl(*advised(adoption, "kmsctl key (?:rotate|generate)"), *as_admin)
     restart(web, second)
     with web.traffic():
@@ -365,3 +367,85 @@ def test_what_a_url_must_not_deploy(backend, binaries, tmp_path):
         deploy(f"{url}/old.crt", "--allow-downgrade")
         assert output.read_bytes() != installed
     assert "installed certificate stays" in deploy(f"{url}/a.crt", code=75)
+
+
+@backends(*CLOUDS)
+def test_one_command_replaces_a_stolen_key(web, backend, binaries, pebble, tmp_path):
+    as_admin = use_printed_policies(web, backend, printed(binaries, backend, tmp_path / "print"), tmp_path)
+    name = "stolen.example.com"
+    web.add_site(name)
+    web.start()
+    web.adopt(*as_admin, *web.renewal(pebble))
+    web("sync", "--site", name, "--force")
+    rotate = ("site", "rotate", name, "--compromised", "--yes", "--nginx-conf", web.nginx.configuration)
+    for again in ((), ("--again",)):
+        stolen = web.served(name)
+        reference = written(tmp_path / "reference", (web.root / "kms/stolen-example-com.pem").read_bytes())
+
+        # Without reports, the command waits for the sync of other servers.
+        assert "nothing was revoked yet" in web.kmsctl(*rotate, *again, *as_admin, "--wait=0s", code=3)
+        assert web.served(name).public_key() != stolen.public_key() and signs(web, reference)
+        assert "--compromised" in web("status", code=2)
+        assert (
+            f"revocation of serial {stolen.serial_number:X}".lower()
+            in re.sub("serial 0+", "serial ", web.kmsctl(*rotate, *as_admin, "--force")).lower()
+        )
+        assert pebble.status(stolen.serial_number)["Status"] == "Revoked" and not signs(web, reference)
+        assert web.status()["state"] == "ok" and web("sync") == "" and web.uses_kms(name)
+        assert "nothing was changed" in web.kmsctl(*rotate, *as_admin)
+    stolen = web.served(name)
+    web.kmsctl(*rotate, "--again", *as_admin, "--force")
+    assert pebble.status(stolen.serial_number)["Status"] == "Revoked"
+    web.nginx.stop()
+    web.nginx.start()
+    assert web.served(name).public_key() != stolen.public_key()
+
+
+def signs(web, reference) -> bool:
+    providers = ("-provider", "kms", "-provider", "default")
+    return (
+        run("openssl", "req", *providers, "-new", "-subj=/CN=x", "-key", reference, env=web.env, check=False).returncode
+        == 0
+    )
+
+
+@backends(*CLOUDS)
+def test_a_renewer_with_a_folder_and_its_own_ca(web, backend, binaries, tmp_path):
+    """The CA's key is in a second account, key ring or vault."""
+    apart = make_backend(kind(backend), binaries, tmp_path / "apart")
+    apart.start()
+    web.callback(apart.stop)
+    slots = [{"label": label} | one.settings | full_access(one) for label, one in (("web", backend), ("ca", apart))]
+    settings = written(tmp_path / "renewer.conf", "".join(f"[[slot]]\n{toml(slot)}" for slot in slots).encode())
+    settings.chmod(0o600)
+    root, name = tmp_path / "own.crt", "own.example.com"
+    env = clean_environment(KMS_PKCS11_CONF=str(settings), **backend.environment)
+
+    def renewer(*arguments, code: int = 0) -> str:
+        result = run(binaries.kmsctl, *arguments, f"--state={tmp_path}/renewer", env=env, check=False)
+        assert result.returncode == code, output_of(result)
+        return output_of(result)
+
+    renewer("renewer", "setup", "--group=web", "--no-acme", "--no-timer", "--sync-wait=0s")
+    renewer("ca", "create", "near")
+    assert "the servers might too" in renewer("site", "add", name, "--issuer=near", code=1)
+    renewer("ca", "create", "own", "--slot=ca")
+    renewer("ca", "renew", "own", "--output", root)
+    chains = re.search(r"Publish (\S+)", renewer("site", "add", name, "--issuer=own"))[1]
+    assert renewer("renewer", "run") == "" and name in renewer("site", "list")
+
+    url, ca = publish(web, chains, tmp_path / "publisher")
+    environment(backend, web.settings.parent, **full_access(backend))
+    web.env["SSL_CERT_FILE"], web.clients = str(written(tmp_path / "trust.pem", ca)), both_versions(root)
+    web.add_site(name, [web.root / "kms/own-example-com.pem"] * 2)
+    web.nginx.configure("user root;" + http("include sites/*;"))
+    web.adopt("--chain-url", url, "--no-timer")
+    web.enter_context(web.nginx)
+    served = [web.served(name)]
+    for command in (["renew"], ["rotate"], ["rotate", "--compromised", "--yes"]):
+        renewer("site", *command, name)
+        assert renewer("renewer", "run") == ""
+        web("sync")
+        served.append(web.served(name))
+    assert len(set(served)) == 4 and len({key_digest(one) for one in served}) == 3
+    renewer("status")

@@ -37,11 +37,11 @@ struct FindingKindTests {
             AccessRulesTests.badFacts.map(\.kind),
         ]
         // These need the command or NGINX: see test_alarm_delivery.py, test_doctor_nginx.py, test_reported_sites.py
-        // and test_service.py.
+        // test_service.py and test_own_ca.py.
         #expect(
             Set(FindingKind.allCases.filter { $0.row.level != .ok }).subtracting(tables.joined()) == [
                 .statusFailed, .nginxAdvice, .keyOnDisk, .serviceStopped, .servicePending, .servicePaused,
-                .credentialShared,
+                .credentialShared, .authorityShared, .authorityExpiring,
             ])
     }
 }

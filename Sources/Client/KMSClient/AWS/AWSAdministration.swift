@@ -68,7 +68,7 @@ extension AWSKMS: KeyAdministration {
         throw BackendError(
             .unsupported, "AWS KMS cannot rotate asymmetric or HMAC keys",
             remedy:
-                "Generate a key under a new name. For an adopted site, run `kmsctl site rotate NAME --key NEW` on its server."
+                "Generate a key under a new name. For an adopted site, run `kmsctl site rotate NAME` on its server."
         )
     }
 

@@ -41,6 +41,21 @@ struct OpenBaoAccess {
 
     static var groupDescription: String { "Created by kmsctl for the keys of a group of web servers" }
 
+    static var authorityDescription: String { "Created by kmsctl for the key of a CA" }
+    private static var authorityComment: String { " # a CA" }
+
+    /// What a renewer needs to issue certificates.
+    static func rules(ofAuthority name: String) -> [String] {
+        let mount = KeyGroup.authorityPrefix + name
+        return [rule("\(mount)/keys/\(name)", "read"), rule("\(mount)/sign/\(name)", "update")].map {
+            $0 + authorityComment
+        }
+    }
+
+    static func authorityRules(in policy: String) -> [String] {
+        policy.split(separator: "\n").filter { $0.hasSuffix(authorityComment) }.map(String.init)
+    }
+
     var authMount: String { "kms-\(holder.kind.rawValue)-\(flatName)" }
     var authDescription: String { Self.description(of: holder.kind, group: holder.group) }
     /// The first line of its policies.

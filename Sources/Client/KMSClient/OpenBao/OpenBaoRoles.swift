@@ -44,7 +44,8 @@ extension OpenBaoTransit: RoleAdministration {
 
     package func groups(deadline: Deadline) throws(BackendError) -> [KeyGroup] {
         try mounts("sys/mounts", deadline).filter { $0.mount.type == "transit" }.map {
-            KeyGroup(name: $0.path, isOwn: $0.mount.description == OpenBaoAccess.groupDescription)
+            KeyGroup(
+                name: $0.path, isOwn: $0.mount.description == OpenBaoAccess.groupDescription)
         }
     }
 
@@ -55,7 +56,10 @@ extension OpenBaoTransit: RoleAdministration {
                 .conflict, "\(doing): a mount of the type \(other.mount.type) has that path",
                 remedy: "Choose another group name.")
         }
-        try enable("sys/mounts/\(name)", type: "transit", OpenBaoAccess.groupDescription, doing: doing, deadline)
+        let description =
+            name.hasPrefix(KeyGroup.authorityPrefix)
+            ? OpenBaoAccess.authorityDescription : OpenBaoAccess.groupDescription
+        try enable("sys/mounts/\(name)", type: "transit", description, doing: doing, deadline)
     }
 
     package func deleteUnusedGroup(_ name: String, deadline: Deadline) throws(BackendError) {
@@ -134,6 +138,11 @@ extension OpenBaoTransit: RoleAdministration {
         try write(
             .delete, path.whole("sys/auth/\(access.authMount)"), doing: "disable the auth mount \(access.authMount)",
             deadline: deadline)
+    }
+
+    package func permit(_ renewer: RoleHolder, toSignAs authority: String, deadline: Deadline) throws(BackendError) {
+        try checkNames(of: renewer, deadline: deadline)
+        try writePolicy(.renewal, OpenBaoAccess(renewer), adding: OpenBaoAccess.rules(ofAuthority: authority), deadline)
     }
 
     package func settings(of holder: RoleHolder) -> [String: String] {
@@ -252,10 +261,15 @@ extension OpenBaoTransit: RoleAdministration {
         }?.data.policy
     }
 
-    func writePolicy(_ role: Role, _ access: OpenBaoAccess, _ deadline: Deadline) throws(BackendError) {
-        var body = JSONText()
-        body.add("policy", access.marker + access.policy(role))
+    /// A renewer keeps the rules for its CAs.
+    func writePolicy(_ role: Role, _ access: OpenBaoAccess, adding rules: [String] = [], _ deadline: Deadline)
+        throws(BackendError)
+    {
         let name = access.policyName(role)
+        var kept: [String] = []
+        if role == .renewal { kept = OpenBaoAccess.authorityRules(in: try policy(name, deadline) ?? "") }
+        var body = JSONText()
+        body.add("policy", access.marker + access.policy(role) + Set(kept + rules).sorted().map { $0 + "\n" }.joined())
         try write(.put, policyPath(name), json: body.finish(), doing: "write the policy \(name)", deadline: deadline)
     }
 

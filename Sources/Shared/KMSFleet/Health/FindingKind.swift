@@ -86,6 +86,7 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     case loginLimited = "login-limited"
     case keyExpiring = "key-expiring"
     case issuerExpiring = "issuer-expiring"
+    case authorityExpiring = "ca-expiring"
     case endsBeforeCertificate = "ends-before-certificate"
     case nodeDown = "node-down"
     case cannotFailOver = "cannot-fail-over"
@@ -115,6 +116,7 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
     case keyExportable = "key-exportable"
     case keyOnDisk = "key-on-disk"
     case credentialShared = "credential-shared"
+    case authorityShared = "ca-shared"
 
     // A fleet's sites and machines, as their reports show them.
     case siteExpired = "site-expired"
@@ -159,6 +161,7 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
         case .overdue, .caUnreachable, .unused, .interrupted, .chainUnusable, .unrecorded, .originalReplaced,
             .challengeUnanswered, .timerStopped, .stepFailed, .renewalBlocked, .runFailed, .diskFull, .checkFailed,
             .alarmFailed, .tlsExpiring, .credentialExpiring, .credentialNotLoaded, .keyExpiring, .issuerExpiring,
+            .authorityExpiring,
             .stolenKey, .standbyResponds, .damagedChain, .noRenewer, .renewerSilent, .renewalFailed, .unsharedRenewal,
             .serverStuck:
             Row(.renewal, .failure)
@@ -171,7 +174,7 @@ package enum FindingKind: String, Codable, CaseIterable, Sendable {
             Row(.backup, .warning)
         case .formerKey, .auditNotForwarded, .backupMissing, .backupFailed, .backupDamaged, .masterKeyOverdue:
             Row(.backup, .failure)
-        case .appCanDelete, .keyExportable, .keyOnDisk, .credentialShared: Row(.access, .warning)
+        case .appCanDelete, .keyExportable, .keyOnDisk, .credentialShared, .authorityShared: Row(.access, .warning)
         }
     }
 }

@@ -57,6 +57,21 @@ package enum FleetRules {
         return found + OrderProof.findings(proofs)
     }
 
+    // MARK: CAs
+
+    package static func findings(of authorities: [FleetTable.Authority], at now: Int64) -> [Finding] {
+        authorities.compactMap { expiry(ofAuthority: $0.key, from: $0.not_before, to: $0.not_after, at: now) }
+    }
+
+    package static func expiry(ofAuthority name: String, from start: Int64, to end: Int64, at now: Int64) -> Finding? {
+        guard Expiry.authority.isPassed(from: start, to: end, at: now) else { return nil }
+        return Finding(
+            .authorityExpiring, of: name,
+            "the CA's certificate \(end < now ? "expired" : "expires") at \(Timestamp(seconds: end).rfc3339)",
+            remedy: "As the administrator, run `kmsctl ca renew NAME --output FILE`, and give that file to its clients."
+        )
+    }
+
     // MARK: Machines
 
     package static func problems(of machine: FleetTable.Server) -> [Finding] {

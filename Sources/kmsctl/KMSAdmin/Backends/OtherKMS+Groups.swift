@@ -43,7 +43,8 @@ extension OtherKMS {
             return
         }
         let own: [KeyGroup] = groups.filter(\.isOwn)
-        let candidates: [String] = (own.isEmpty ? groups : own).map(\.name)
+        let candidates: [String] = (own.isEmpty ? groups.filter { !$0.isForAuthority } : own).map(\.name)
+        hasDefaultGroup = true
         guard candidates.count > 1 else { return try candidates.forEach(select) }
         throw CommandFailure(
             .input, "the KMS has several groups: \(Output.firstFew(candidates))",

@@ -25,6 +25,7 @@ extension OtherKMS: KeyManager {
         }
         let name = request.name ?? ""
         guard request.objType != .certificate else { return request }
+        if group == nil, hasDefaultGroup, let own = slot.group { try refuseDefault(group: own, id: nil) }
         try administer { try $0.check(KeySpecification(request)) }
         guard try administer({ try $0.wholeKey(named: name, deadline: deadline) }) == nil else {
             let isSoftDeleted: Bool = try storesChains && existing(name)?.state == .deleted

@@ -14,11 +14,14 @@ package final class OtherKMS {
     package private(set) var backend: any Backend
     /// Whether it may create roles for other machines.
     let isAdministrator: Bool
+    /// Whether the command has named no group, so that the only one was selected.
+    var hasDefaultGroup: Bool = false
     /// The label under which programs find these keys.
     private let tokenLabel: String
     private let isOnlyToken: Bool
     private let seconds: Int
     package var isShared: Bool = false
+    package var chainFolder: ChainFolder?
     /// The last answer for a label. A key and its certificate must be of one moment: a rotation changes their names.
     private var last: (label: String, keys: [KeyDescription])?
     /// By the key's ID. A later version with the same key material can extend a version's own date.

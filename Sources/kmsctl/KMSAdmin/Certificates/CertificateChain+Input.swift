@@ -104,7 +104,9 @@ extension CertificateRules {
             }
             Output.noteOnce("allowing a downgrade: \(problem.message)")
         }
-        if replacement.chain.notes.site != nil, replacement.downgrade == nil, !trusts(replacement.chain) {
+        if let record = replacement.chain.notes.site, !record.isFromOwnCA(new), replacement.downgrade == nil,
+            !trusts(replacement.chain)
+        {
             Output.noteOnce(
                 "warning: this machine does not trust the chain from \"\(new.issuerName)\", so clients may reject it."
                     + " Unless that is a private CA, add the intermediate certificates, or use the CA's production server"

@@ -59,3 +59,12 @@ package struct ConnectionOptions: ParsableArguments {
         guard (1...3600).contains(timeout) else { throw ValidationError("--timeout must be from 1 to 3600 seconds.") }
     }
 }
+
+extension ConnectionOptions {
+    /// Without the command's own KMS and credential, so that the module's settings apply.
+    package var withoutOverrides: ConnectionOptions {
+        var module = self
+        (module.apiKeyFile, module.endpoint, module.caFile, module.slot) = (nil, nil, nil, nil)
+        return module
+    }
+}

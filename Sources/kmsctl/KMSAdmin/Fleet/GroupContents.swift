@@ -8,6 +8,8 @@ import KMSModel
 /// The sites and renewers that one credential sees.
 package struct GroupContents {
     package private(set) var sites: [StoredSite] = []
+    /// The keys with a CA's certificate.
+    package private(set) var authorities: [StoredSite] = []
     /// The sites whose stored chain cannot be read.
     package private(set) var damaged: [(key: String, failure: CommandFailure)] = []
     private let renewers: [String?: RenewerRecord]
@@ -16,6 +18,13 @@ package struct GroupContents {
     ///   - objects: the KMS's inventory, if the caller has it.
     ///   - known: the stored chains that the caller has parsed already, by key.
     package init(_ kms: any KeyManager, objects: [Sobject]? = nil, known: [String: CertificateChain] = [:]) throws {
+        if let folder = kms.chainFolder {
+            renewers = folder.renewer.map { [nil: $0] } ?? [:]
+            for (key, site) in try folder.sites() {
+                do { sites.append(try site.get()) } catch { damaged.append((key, error)) }
+            }
+            return
+        }
         let objects = try objects ?? kms.inventory()
         renewers = try kms.renewers(among: objects)
         let certificates = Dictionary(objects.filter { $0.objType == .certificate }.map { ($0.name, $0) }) { a, _ in a }
@@ -35,8 +44,9 @@ package struct GroupContents {
                     ?? object?.value.map { try CertificateChain(value: $0, metadata: object?.customMetadata) }
                 guard let chain = try listed ?? (versions[name].map { try $0.current() } ?? kms.chain(ofKey: name))
                 else { continue }
-                sites.append(
-                    StoredSite(key: name, groupID: key.groupID, chain: chain, storedAt: object?.createdAt?.seconds))
+                let site = StoredSite(
+                    key: name, groupID: key.groupID, chain: chain, storedAt: object?.createdAt?.seconds)
+                if chain.isAuthority { authorities.append(site) } else { sites.append(site) }
             } catch let failure as CommandFailure where !failure.endsRun {
                 if key.state != .deleted { damaged.append((name, failure)) }
             }
@@ -47,6 +57,9 @@ package struct GroupContents {
 
     /// The renewer of a credential that has one group.
     package var onlyRenewer: RenewerRecord? { renewers.count == 1 ? renewers.first?.value : nil }
+
+    /// That renewer, if it can take over from an ACME client.
+    package var onlyACMERenewer: RenewerRecord? { onlyRenewer.flatMap { $0.usesACME ? $0 : nil } }
 
     /// The ID of that renewer's group.
     package var onlyRenewersGroup: String? { renewers.count == 1 ? renewers.keys.first ?? nil : nil }

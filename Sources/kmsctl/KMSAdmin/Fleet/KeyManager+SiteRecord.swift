@@ -8,6 +8,9 @@ extension KeyManager {
     /// The site with the chain that the KMS has now.
     package func current(_ site: StoredSite) throws -> StoredSite {
         forgetResponses()
+        if let stored = try chainFolder?.site(ofKey: site.key) {
+            return StoredSite(key: stored.key, groupID: site.groupID, chain: stored.chain, storedAt: stored.storedAt)
+        }
         let chain = try ChainStore(file: nil).current(site.key, self)
         // A KMS with one object for each chain shows its time only there.
         let object = hasPagedInventory ? try existing(certificateName(ofKey: site.key)) : nil

@@ -29,6 +29,9 @@ package protocol RenewerEntry {
     ///   - saved: the one that this machine has, for a KMS that shows a credential only once.
     mutating func credential(replacing: Bool, saved: Secret?) throws -> Secret?
 
+    /// Lets the renewer's identity sign with the key of a CA.
+    func permit(_ authority: Authority) throws
+
     /// How that credential reaches the KMS.
     func connection() throws -> SavedConnection
 
@@ -50,16 +53,31 @@ package protocol RenewerDirectory {
     func soleRenewer() throws -> RenewerRecord?
 }
 
+/// The renewer of a KMS that stores no chains. It uses the module's credential, and the KMS knows nothing of it.
+struct FolderRenewer: RenewerEntry {
+    let groupName: String
+    let slot: Configuration.Slot
+
+    var groupID: String? { nil }
+    var identity: String? { nil }
+    var record: RenewerRecord? { nil }
+    var exists: Bool { false }
+
+    func checkIdentity() {}
+    func credential(replacing: Bool, saved: Secret?) -> Secret? { nil }
+    func permit(_ authority: Authority) {}
+    func connection() -> SavedConnection { SavedConnection(slot) }
+    func publish(_ new: RenewerRecord) -> Bool { false }
+    func remove() {}
+}
+
 extension RenewerDirectory {
     package func renewerEntry(ofGroup name: String) throws -> (any RenewerEntry)? { try newRenewerEntry(ofGroup: name) }
 
-    package func newRenewerEntry(ofGroup name: String) throws -> any RenewerEntry { throw Self.lackOfCertificates }
+    package func newRenewerEntry(ofGroup name: String) throws -> any RenewerEntry {
+        throw CommandFailure(.refused, "this KMS has no renewers")
+    }
 
     package func soleRenewer() throws -> RenewerRecord? { nil }
 
-    static var lackOfCertificates: CommandFailure {
-        CommandFailure(
-            .refused, "a renewer stores certificates in the KMS, and kmsctl stores none in this one",
-            remedy: "Use `kmsctl cert renew --chain-file`.")
-    }
 }

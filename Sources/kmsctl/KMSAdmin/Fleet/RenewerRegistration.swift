@@ -34,6 +34,7 @@ struct RenewerRegistration: RenewerEntry {
         } catch let failure as CommandFailure where failure.code == .notFound {
             return nil
         }
+        if group.isForAuthority { try client.refuseAuthorityGroup(group.name, with: [group.name]) }
         return try RenewerRegistration(group, client)
     }
 
@@ -99,6 +100,13 @@ struct RenewerRegistration: RenewerEntry {
                 name, type: ServerAppType.renewer, grant: [group.groupID: Self.permissions], like: app)
         }
         return try app.map(client.apiKey)
+    }
+
+    func permit(_ authority: Authority) throws {
+        guard let app, let id = authority.key.groupID, !app.groups.ids.contains(id) else { return }
+        var request = AppRequest()
+        request.addGroups = .permissions([id: ["SIGN"]])
+        try client.send(.patch, client.path(of: app), body: request, doing: "letting \"\(name)\" sign as the CA")
     }
 
     func connection() -> SavedConnection { SavedConnection(client.target.slot) }

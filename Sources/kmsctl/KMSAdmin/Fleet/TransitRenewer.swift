@@ -76,6 +76,11 @@ struct TransitRenewer: RenewerEntry {
         }
     }
 
+    func permit(_ authority: Authority) throws {
+        guard let holder, hasRole else { return }
+        try kms.withRoles { try $0.permit(holder, toSignAs: authority.name, deadline: kms.deadline) }
+    }
+
     func connection() throws -> SavedConnection {
         guard let holder else { return SavedConnection(kms.slot) }
         if let cause = try kms.causeOfMissingNodes() {
@@ -123,8 +128,10 @@ extension OtherKMS {
     private var canHoldRenewer: Bool { storesChains }
 
     package func renewerEntry(ofGroup name: String) throws -> (any RenewerEntry)? {
-        guard canHoldRenewer else { throw Self.lackOfCertificates }
+        guard canHoldRenewer else { return FolderRenewer(groupName: name, slot: slot) }
+        try refuseAuthorityGroup(name)
         if isAdministrator, try selectedGroup() == nil { return nil }
+
         return try TransitRenewer.withRole(group: name, self)
     }
 

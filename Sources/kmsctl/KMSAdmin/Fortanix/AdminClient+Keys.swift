@@ -17,7 +17,7 @@ extension AdminClient: KeyManager {
 
     package func request(_ material: SobjectRequest, group: String?) throws -> SobjectRequest {
         var request = material
-        request.groupID = try self.group(group)
+        request.groupID = try self.group(group, isForKey: material.objType != .certificate)
         request.rsa = Self.rules(for: material)
         return request
     }

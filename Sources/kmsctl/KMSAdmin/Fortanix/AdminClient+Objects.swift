@@ -19,11 +19,19 @@ extension AdminClient {
     }
 
     /// Where a new object goes: the named group; else, for a user, the only one. nil: the app's default group.
-    package func group(_ name: String?, option: String = "--group") throws -> String? {
+    ///
+    /// - Parameter isForKey: whether it refuses to default to a group with web servers.
+    package func group(_ name: String?, option: String = "--group", isForKey: Bool = true) throws -> String? {
         if let name { return try groupID(name) }
         guard case .user = identity else { return nil }
-        let groups = try get("\(ObjectList.groups.path)?limit=2", doing: "listing the groups", as: [GroupResponse].self)
-        if groups.count == 1 { return groups[0].groupID }
+        let groups = try get(
+            "\(ObjectList.groups.path)?limit=100", doing: "listing the groups", as: [GroupResponse].self
+        )
+        .filter { !$0.isForAuthority }
+        if groups.count == 1, let only = groups.first {
+            if isForKey { try refuseDefault(group: only.name, id: only.groupID, option: option) }
+            return only.groupID
+        }
         guard groups.isEmpty else {
             throw CommandFailure(.input, "there are several groups", remedy: "Specify one with \(option).")
         }

@@ -31,6 +31,7 @@ package final class AdminClient {
     private var knownAsKmsd: Bool?
     package let names = NameBook()
     package var isShared: Bool = false
+    package var chainFolder: ChainFolder?
 
     package init(_ target: Target, options: ConnectionOptions, transport: (any HTTPTransport)? = nil) throws {
         self.target = target

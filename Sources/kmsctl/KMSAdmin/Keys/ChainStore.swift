@@ -16,7 +16,14 @@ package struct ChainStore {
 
     package var isRemote: Bool { chainFile.map(ChainDownloads.isURL) ?? false }
 
+    /// A renewer's folder takes the place of the KMS.
+    private func file(ofKey key: String, inFolderOf kms: any KeyManager) throws -> ChainStore? {
+        guard chainFile == nil, let folder = kms.chainFolder else { return nil }
+        return ChainStore(file: try folder.file(ofKey: key))
+    }
+
     package func read(_ key: String, _ kms: any KeyManager) throws -> CertificateChain? {
+        if let own = try file(ofKey: key, inFolderOf: kms) { return try own.readFile() }
         if chainFile != nil { return try readFile() }
         guard kms.storesChains else {
             throw CommandFailure(.input, "kmsctl stores no certificates in this KMS", remedy: "Specify --chain-file.")
@@ -47,6 +54,7 @@ package struct ChainStore {
 
     /// The current and the earlier chains, the newest first. A rollback does not change the order.
     package func history(_ key: String, _ kms: any KeyManager) throws -> [CertificateChain] {
+        if let own = try file(ofKey: key, inFolderOf: kms) { return try own.history(key, kms) }
         let current = try read(key, kms)
         return try Self.distinct(chainFile == nil ? kms.chains(ofKey: key) : current?.history ?? [])
     }
@@ -57,7 +65,7 @@ package struct ChainStore {
         func matches(_ chain: CertificateChain) -> Bool { chain.serial.drop { $0 == "0" } == wanted }
         if let current = try read(key, kms), matches(current) { return current }
         if let recent = try history(key, kms).first(where: matches) { return recent }
-        return chainFile == nil ? try kms.allChains(ofKey: key).first(where: matches) : nil
+        return chainFile == nil && kms.chainFolder == nil ? try kms.allChains(ofKey: key).first(where: matches) : nil
     }
 
     /// Keeps the oldest place of each chain in a history.
@@ -79,6 +87,10 @@ package struct ChainStore {
     }
 
     package func write(_ chain: CertificateChain, name: String, key: Sobject, _ kms: any KeyManager) throws {
+        if let own = try file(ofKey: name, inFolderOf: kms) {
+            try PrivateFile.makeFolder(of: own.chainFile ?? "")
+            return try own.write(chain, name: name, key: key, kms)
+        }
         if let chainFile {
             try checkWritable()
             let old = try? CertificateChain(file: chainFile)

@@ -44,9 +44,21 @@ extension Sobject {
 extension KeyManager {
     package func objects(ofKey name: String) throws -> [Sobject] { try inventory() }
 
+    /// Stops these versions as compromised. A cloud can only disable them.
+    package func stop(stolen keys: [Sobject]) throws -> KeyChangeResult {
+        let targets = try keys.flatMap { key in
+            guard !storesChains else { return [KeyTarget(id: key.keyID.text, name: key.name ?? key.keyID.text)] }
+            return try plans(for: .disable, keys: [key.keyID.text], allVersions: false).flatMap(\.targets)
+        }
+        return try apply(
+            storesChains ? .revoke(isCompromised: true) : .disable, following: KeyChangePlan(targets: targets))
+    }
+
     package func history(ofKey name: String) throws -> KeyHistory {
         forgetResponses()
-        guard let history = try histories(ofKeys: [name], among: objects(ofKey: name))[name] else {
+        let listed = try histories(ofKeys: [name], among: objects(ofKey: name))[name]
+        if let chainFolder { return try completing(listed, ofKey: name, in: chainFolder) }
+        guard let history = listed else {
             throw CommandFailure(.notFound, "the KMS lists no key \"\(name)\"", remedy: remedies.unseenKey)
         }
         return history

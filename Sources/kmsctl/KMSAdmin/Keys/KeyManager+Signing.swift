@@ -58,7 +58,7 @@ extension KeyManager {
         }
     }
 
-    private func withPublicKey<Result>(
+    func withPublicKey<Result>(
         of key: Sobject, _ body: (PublicKey, LibraryContext) throws -> Result
     ) throws -> Result {
         do {

@@ -12,7 +12,7 @@ import KMSSupport
 package typealias Connect = () throws -> any KeyManager
 
 /// A KMS of any kind. Its functions throw `CommandFailure`.
-package protocol KeyManager: AnyObject, RenewerDirectory, ServerDirectory {
+package protocol KeyManager: AnyObject, RenewerDirectory, ServerDirectory, AuthorityDirectory {
     /// - Throws: `CommandFailure` with the code `notFound` when there is none of this name.
     func key(_ name: String) throws -> Sobject
 
@@ -23,6 +23,9 @@ package protocol KeyManager: AnyObject, RenewerDirectory, ServerDirectory {
 
     /// Whether several steps use this session, so that `closing` leaves it open.
     var isShared: Bool { get set }
+
+    /// Where the sites' chains are, if this machine renews them into files.
+    var chainFolder: ChainFolder? { get set }
 
     /// Makes the next lookup ask the KMS again, for a command that waits for another machine.
     func forgetResponses()

@@ -8,6 +8,6 @@ extension Remedies {
     package func newKey(for name: String) -> String {
         offersRotation
             ? "run `kmsctl key rotate \(name.shellWord)`"
-            : "run `kmsctl key generate` with a new name, or for an adopted site `kmsctl site rotate NAME --key NEW`"
+            : "run `kmsctl key generate` with a new name, or for an adopted site `kmsctl site rotate NAME`"
     }
 }

@@ -33,3 +33,10 @@ extension Sobject {
 extension CertificateChain {
     package func isFor(_ key: Sobject) -> Bool { key.isPrivateKey && key.publicKeyInfo == publicKeyInfo }
 }
+
+extension Sobject {
+    package func hasType(of material: SobjectRequest) -> Bool {
+        objType == material.objType && ellipticCurve == material.ellipticCurve
+            && (material.keySize == nil || material.keySize == keySize)
+    }
+}

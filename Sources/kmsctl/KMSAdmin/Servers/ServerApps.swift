@@ -83,6 +83,7 @@ package struct ServerApps: ServerEntry {
                 id: created.groupID, name: created.name, isNew: true, servers: [], objects: [], client)
         }
         let group: ServerGroup = try describe(found)
+        try client.refuseAuthorityGroup(group.name, with: found.isForAuthority ? [found.name] : group.authorities)
         if chosen == nil { try group.requireUnused(isOwn: found.description == Self.groupDescription) }
         return group
     }

@@ -19,6 +19,8 @@ package struct ServerGroup {
     package let renewer: RenewerRecord?
     private let objects: [Sobject]
     package let sites: [StoredSite]
+    /// The keys with a CA's certificate.
+    let authorities: [String]
     private let kms: any KeyManager
 
     init(id: String?, name: String, isNew: Bool, servers: [String], objects: [Sobject], _ kms: any KeyManager) throws {
@@ -29,7 +31,8 @@ package struct ServerGroup {
         self.objects = objects
         self.kms = kms
         let contents: GroupContents? = isNew ? nil : try GroupContents(kms, objects: objects)
-        renewer = contents?.renewer(ofGroup: id)
+        authorities = contents?.authorities.map(\.key) ?? []
+        renewer = contents?.renewer(ofGroup: id).flatMap { $0.usesACME ? $0 : nil }
         sites = contents?.sites ?? []
     }
 

@@ -38,6 +38,7 @@ struct ServerRoles: ServerEntry {
             throw ServerGroup.conflict(of: name, withGroups: [holder.group])
         }
         let group: String = holder?.group ?? chosen ?? name
+        try kms.refuseAuthorityGroup(group)
         try kms.select(group: group)
         try kms.withRoles {
             try $0.checkNames(of: RoleHolder(.server, name: name, group: group), deadline: kms.deadline)

@@ -26,6 +26,22 @@ extension AdminClient {
         }
     }
 
+    /// The CAs with whose keys a web server can sign.
+    package func accessFindings(of authorities: [FleetTable.Authority]) -> [Finding] {
+        authorities.compactMap { authority in
+            do {
+                let servers = try signingServers(inGroup: authority.group_id)
+                guard !servers.isEmpty else { return nil }
+                return Finding(
+                    .authorityShared, of: authority.key, "\(Output.firstFew(servers)) can sign with this CA's key",
+                    remedy:
+                        "They can issue any certificate. Replace the CA with `kmsctl ca create`, and delete its key.")
+            } catch {
+                return .unknown(.access, "the permissions could not be checked: \(CommandFailure(error).message)")
+            }
+        }
+    }
+
     /// With kmsd, a default setup needs no listing of its keys.
     private func objects(onlyExportable: Bool) throws -> [Sobject] {
         guard onlyExportable, try isKmsd() else { return try all(Sobject.self) }

@@ -45,6 +45,8 @@ package struct MachineFacts {
     package var renewalAdvice: [Obstacle] = []
     /// What is left of the replacements of keys.
     package var rotations: [Finding] = []
+    /// What concerns the CAs with which a renewer issues.
+    package var authorities: [Finding] = []
     package var caOutages: [CAOutage] = []
     /// Since when the timer's runs have not reached a node or a CA, by its URL.
     package var outageStarts: [String: Int64] = [:]

@@ -16,7 +16,7 @@ package struct MachineRules {
         let parts: [[Finding]] = [
             rules.system, facts.servers, rules.connection,
             facts.endDates.compactMap(rules.judge), facts.secondKMSs.flatMap(rules.failover), rules.renewal,
-            facts.rotations, facts.failedRuns.map(rules.judge),
+            facts.rotations, facts.authorities, facts.failedRuns.map(rules.judge),
         ]
         return Array(parts.joined())
     }

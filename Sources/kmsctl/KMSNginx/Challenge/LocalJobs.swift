@@ -28,9 +28,12 @@ package struct LocalJobs {
         let stored = try? site.store?.readFile()
         var job = RenewalJob(
             key: stored?.keyName ?? site.key ?? site.name, store: site.store ?? ChainStore(file: nil),
-            acme: try settings(of: site, inherited: ProcessInfo.processInfo.environment), state: try site.renewalState,
+            source: .acme(try settings(of: site, inherited: ProcessInfo.processInfo.environment)),
+            state: try site.renewalState,
             rules: host.rules, connect: connect)
         job.client = host.acmeClient
+        job.stolenKeyRemedy =
+            "Run `kmsctl site rotate \(site.name.shellWord)\(option) --compromised` as the administrator."
         job.selector = site.name.shellWord + option
         if site.isRenewedBySync { job.siteNames = stored?.names.map(\.text) }
         job.remedy = { failure, renewal in

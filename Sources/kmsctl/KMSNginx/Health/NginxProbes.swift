@@ -44,7 +44,8 @@ extension NginxFacts {
         let nginx = inventory.uses.configuration
         for directive in NginxConfiguration.upstreamKeyDirectives.map({ String($0.dropLast("_key".count)) }) {
             for path in nginx.values(of: directive).map(nginx.resolve).unique {
-                guard (try? CertificateChain(file: path).leaf.isForClients(in: context)) == false else { continue }
+                guard (try? CertificateChain(file: path).leaf.allows(.clientAuthentication, in: context)) == false
+                else { continue }
                 certificatesWithoutClientAuth.append((directive, path))
             }
         }

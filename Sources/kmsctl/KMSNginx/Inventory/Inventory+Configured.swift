@@ -26,6 +26,26 @@ extension Inventory {
         }
     }
 
+    /// The files KEY.pem in kmsctl's directory that only upstream connections use.
+    func upstreamSites(_ list: SiteList) -> [InstalledSite] {
+        let configuration = nginx.configuration
+        let certificates = configuration.certificatesByKey
+        var seen: Set<String> = []
+        return NginxConfiguration.upstreamKeyDirectives.flatMap(configuration.values).compactMap { key in
+            let file = configuration.resolve(key).realPath
+            guard certificates[key].map({ configuration.resolve($0).realPath }) == file, seen.insert(file).inserted
+            else {
+                return nil
+            }
+            let source = KeySource(key, in: configuration)
+            guard var site = ownSite(certificate: file, keyFile: file, source, list), site.isJoined else { return nil }
+            site.isClient = true
+            site.slot = source.reference?.token
+            site.key = source.reference?.keyName(expected: site.name) ?? site.key
+            return site
+        }
+    }
+
     /// The joined sites whose `server` blocks are gone, or reject handshakes. Sync has written their files, so they were served.
     func vanishedSites(_ list: SiteList) -> [InstalledSite] {
         let files = ((try? GivenFile.names(inFolder: nginx.directory)) ?? []).sorted().map(nginx.file)
@@ -34,7 +54,8 @@ extension Inventory {
         return files.filter { $0.hasSuffix(".pem") && !has($0) && !upstream.contains($0) }.compactMap { file in
             let source = KeySource(file, in: nginx.configuration)
             guard var site = ownSite(certificate: file, keyFile: file, source, list), site.isJoined,
-                let chain = try? CertificateChain(file: file), !chain.isPlaceholder, !hasBlock(for: chain)
+                let chain = try? CertificateChain(file: file), !chain.isPlaceholder, !chain.isOnlyForClients,
+                !hasBlock(for: chain)
             else { return nil }
             site.hosts = chain.siteNames
             site.slot = source.reference?.token

@@ -34,6 +34,7 @@ package struct Inventory {
         add(adoptedSites(list))
         add(try Self.containerSites())
         add(configuredSites(list))
+        add(upstreamSites(list))
         add(vanishedSites(list))
 
     }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import KMSAdmin
 import KMSChains
 import KMSFleet
 import KMSRenewal
@@ -73,6 +74,7 @@ extension NginxServer {
     ) {
         if case .nothing = seen.use { return ask(aboutUnused: site, &facts, into: &seen) }
         guard site.usesKMS, case .ownFiles = seen.use else { return }
+        if site.isClient { return ask(aboutClient: site, depth, observer, into: &seen) }
         let blocks = inventory.uses.sites(using: site.certificateFile)
         seen.serverNames = blocks.filter(\.acceptsTLS).map(\.names)
         seen.unusedNames = blocks.unused(of: seen.installed?.names ?? [])
@@ -99,6 +101,26 @@ extension NginxServer {
         let start = chain.validity.lowerBound
         if start > seen.now, let kmsTime = observer.slot(of: site)?.kmsTime, kmsTime >= start { return }
         seen.flaw = Replacement(of: nil, by: chain, rules: observer.host.rules).flaw
+    }
+
+    /// No handshake with NGINX shows its client certificate. So it must have loaded the file, and the key must sign.
+    private func ask(
+        aboutClient site: InstalledSite, _ depth: Observer.Depth, _ observer: Observer, into seen: inout Observation
+    ) {
+        guard isRunning else { return seen.served = .nginxStopped }
+        guard let chain = seen.installed else { return }
+        let loaded = LoadedState(nginx.configuration)
+        if loaded?.hasChanged(site.certificateFile) == true { return seen.served = .keyNotLoaded }
+        guard depth == .full else { return }
+        seen.flaw = Replacement(of: nil, by: chain, rules: observer.host.rules.forClient(true)).flaw
+        guard loaded != nil, let slot = observer.slot(of: site), let name = seen.installedKeyName else { return }
+        do {
+            guard let key = try slot.version(of: name, for: chain), key.canSign else { return }
+            try slot.kms().testSignature(with: key)
+            seen.served = .served
+        } catch {
+            seen.kms = .unavailable(CommandFailure(error))
+        }
     }
 
     /// Whether an edit has taken the site from its clients, such as another block with its name, or the loss of `ssl`.

@@ -165,7 +165,10 @@ extension NginxServer {
         var digests: [String?] = []
         for value in values {
             let source = KeySource(value, in: configuration)
-            guard source.isInKMS != false else { continue }
+            let file = configuration.resolve(value).realPath
+            guard source.isInKMS != false, !installations.contains(where: { $0.isClient && $0.keyFile == file }) else {
+                continue
+            }
             if let key = source.reference?.publicKey {
                 digests.append(try? key.sha256)
             } else {

@@ -6,14 +6,15 @@ import KMSHealth
 import KMSModel
 
 extension Renewer {
-    /// The findings about this machine, for the renewer's report.
-    func machineFindings() -> [Finding] {
+    /// The findings about this machine and the CAs of these keys, for the renewer's report.
+    func machineFindings(ofKeys keys: [String]) -> [Finding] {
         let path = RunRecord.path(of: folder)
         var record = RunRecord(path: path)
         defer { record.save(to: path) }
         let isThorough = record.needsThoroughProbes(at: rules.now)
         var facts = MachineFacts()
         facts.probe(self, isThorough: isThorough)
+        facts.probeAuthorities(ofKeys: keys, self, isThorough: isThorough)
         if folder.path.hasPrefix(RenewerFolder.defaultDirectory + "/") {
             facts.probeUnits(Timers(), servers: [], lastRuns: MachineFacts.selfReportingJobs, at: rules.now)
         }

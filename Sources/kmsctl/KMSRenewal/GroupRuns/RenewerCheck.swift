@@ -28,9 +28,12 @@ package struct RenewerCheck {
         for task in plan.tasks { results[task.site.key] = task.result }
         facts.add(record)
         facts.probe(renewer, isThorough: true)
+        facts.probeAuthorities(
+            ofKeys: plan.tasks.filter { $0.site.record?.issuer != nil }.map(\.site.key), renewer, isThorough: true)
         if facts.renewalObstacles.isEmpty, facts.caOutages.isEmpty {
+            let acme = settings.email == nil ? "" : ", lego runs, and \(settings.acmeServer) responds"
             summary =
-                "the renewer of \(settings.group) logs in, lego runs, and \(settings.acmeServer) responds;"
+                "the renewer of \(settings.group) logs in\(acme);"
                 + " an order has succeeded for \(results.values.count(where: \.isProven)) of \(plan.tasks.count) sites"
         }
         if Systemd.isRunning, !timers.isRunning(RenewerTimer.name) {

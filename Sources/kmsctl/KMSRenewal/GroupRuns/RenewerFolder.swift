@@ -14,7 +14,8 @@ package struct RenewerSettings: Codable, Equatable {
     package var connection: SavedConnection
     /// The module's slot whose settings and credential it uses; nil if it has its own API key.
     package var slot: String?
-    package var email: String
+    /// Nil if it only issues with CAs in the KMS.
+    package var email: String?
     package var acmeServer: String
     package var httpPort: UInt16
     package var legoOptions: [String]
@@ -31,6 +32,8 @@ package struct RenewerSettings: Codable, Equatable {
     package var importedKeys: ImportedKeyPolicy?
     /// Whether the setup has enabled the timer. Otherwise cron may do its job.
     package var usesTimer: Bool?
+    /// Whether the chains are in its folder, because the KMS stores none.
+    var keepsChains: Bool?
 
     package var keyPolicy: ImportedKeyPolicy { importedKeys ?? ImportedKeyPolicy(.keep) }
 }
@@ -46,6 +49,9 @@ package struct RenewerFolder {
     private var keyFile: String { path + "/api-key" }
     /// lego writes its HTTP challenges here. Nothing serves them, because the web servers compute the same text.
     package var webroot: String { path + "/webroot" }
+
+    var grants: String { path + "/grants" }
+    package var chains: String { path + "/chains" }
 
     private init(path: String) { self.path = path }
 
@@ -127,7 +133,7 @@ package struct RenewerFolder {
 
     /// Deletes only what kmsctl has created.
     package func remove() throws {
-        let own: [String] = [keyFile, path + "/accounts", path + "/kmsctl-renew", webroot, settingsFile]
+        let own: [String] = [keyFile, grants, path + "/accounts", path + "/kmsctl-renew", webroot, settingsFile]
         try whileLocked {
             for file in own + [path + "/.kmsctl.lock"] where Path.isTaken(file) {
                 guard (try? FileManager.default.removeItem(atPath: file)) != nil else {

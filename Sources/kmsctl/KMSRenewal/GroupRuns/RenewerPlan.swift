@@ -24,6 +24,7 @@ package struct RenewerPlan {
             guard let history else { return nil }
             var facts = try RotationFacts(site, history, state: renewer.state(ofKey: site.key), now: renewer.rules.now)
             facts.retirementFailure = record.failedRetirement
+            if renewer.chainFolder != nil { facts.retires = false }
             return facts
         }
 
@@ -65,7 +66,12 @@ package struct RenewerPlan {
         let own = chosen.filter {
             $0.record?.renewal == .renewer && $0.groupID == settings.groupID && seen.insert($0.key).inserted
         }
-        let histories = kms.histories(ofKeys: own.map(\.key), among: objects)
+        var histories = kms.chainFolder == nil ? kms.histories(ofKeys: own.map(\.key), among: objects) : [:]
+        // A folder's history costs requests, and only a theft needs it.
+        for site in own where kms.chainFolder != nil {
+            let isStolen = try renewer.state(ofKey: site.key).isConfirmedStolen(publicKey: site.chain.publicKeyDigest)
+            if isStolen || site.record?.compromise != nil { histories[site.key] = try kms.history(ofKey: site.key) }
+        }
         tasks = try own.map {
             try Self.task(for: $0, key: keys[$0.key], histories[$0.key], renewer, isForced: isForced)
         }

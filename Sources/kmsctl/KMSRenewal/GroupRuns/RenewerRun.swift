@@ -164,7 +164,7 @@ package final class RenewerRun {
 
     private func perform(_ task: RenewerPlan.Task, _ outcome: inout Outcome) throws {
         var job = try task.job.get()
-        job.acme.whileWaiting = { [self] isSlow in if isSlow { workBesideSlowOrder() } }
+        job.acme?.whileWaiting = { [self] isSlow in if isSlow { workBesideSlowOrder() } }
         if task.site.record?.usesHTTPChallenge == true { job.serverWait = renewer.serverWait }
         let isChecked = needsRenewal(task)
         let isTested = tests?.keys.contains(task.site.key) == true
@@ -174,8 +174,9 @@ package final class RenewerRun {
         if isChecked {
             var options = Renewal.Options()
             options.isForced = isForced
+            options.newKey = try renewer.session.get().successor(ofKey: task.site.key)?.name
             let renewal = Renewal(job, options)
-            defer { if renewal.advice.outage != nil { unreachableCAs.insert(job.acme.options.server) } }
+            defer { if renewal.advice.outage != nil { unreachableCAs.insert(renewer.server(of: task.site.record)) } }
             let isRenewed = try renewal.run()
             outcome.chain = renewal.current
             if isRenewed {
@@ -224,7 +225,9 @@ package final class RenewerRun {
             site.provenAt = outcome.result?.provenAt
             return site
         }
-        report.setFindings(outcomes.flatMap(\.rotation) + renewer.machineFindings())
+        report.setFindings(
+            outcomes.flatMap(\.rotation)
+                + renewer.machineFindings(ofKeys: outcomes.filter { $0.chain?.notes.site?.issuer != nil }.map(\.key)))
         if let problem { report.addFailure(problem) }
         try renewer.session.get().send(report)
     }

@@ -29,6 +29,8 @@ package struct RenewerSetup {
         /// Whether another machine may lose the group.
         package var replaces: Bool = false
         package var needsNewAccount: Bool = false
+        /// Whether it may be without an ACME account.
+        package var omitsACME: Bool = false
 
         package init() {}
     }
@@ -68,7 +70,7 @@ package struct RenewerSetup {
         let isTakeover: Bool = try checkOwner(old, options)
         if let old, !isOfThisKMS(old) { try checkCopy() }
         if !isTakeover, !options.needsNewAccount { try found?.checkIdentity() }
-        if options.usesTimer, moduleSlot != nil {
+        if options.usesTimer, moduleSlot != nil, kms.storesChains {
             throw CommandFailure(
                 .input, "the timer would lack this command's credential",
                 remedy:
@@ -76,7 +78,7 @@ package struct RenewerSetup {
             )
         }
         if options.usesTimer { try RenewerTimer.checkAvailable(state: state, variables: settings.variables) }
-        try LegoUser.createIfMissing()
+        if settings.email != nil { try LegoUser.createIfMissing() }
         let outage = try settings.checkCA(
             in: folder, inherited: ProcessInfo.processInfo.environment, optionsFile: "this command's environment")
         if let outage { throw outage.cause }
@@ -94,7 +96,10 @@ package struct RenewerSetup {
             var changes: [Bool] = [try credential.map(folder.save) ?? false, try folder.save(settings)]
             let renewer: Renewer = try Renewer(folder, connection)
             _ = try renewer.session.get()
-            changes.append(try entry.publish(record(for: settings)))
+            try renewer.inheritAuthorities(
+                from: AuthorityStore(kms, state: RenewerFolder.directory(state), connection), by: entry,
+                isNewMachine: isTakeover)
+            changes.append(try entry.publish(settings.record))
             if options.usesTimer {
                 changes += [try RenewerTimer.enable(), try StatusTimer.enable()]
             }
@@ -116,10 +121,14 @@ package struct RenewerSetup {
     }
 
     private func merged(_ options: Options, into old: RenewerSettings?) throws -> RenewerSettings {
-        guard let email = options.email ?? old?.email else {
+        let email = options.email ?? old?.email
+        guard email != nil || options.omitsACME || old != nil || found?.record?.usesACME == false else {
             throw CommandFailure(
                 .input, "this machine has no ACME account for the group \"\(group)\"",
-                remedy: "Specify --acme-email ADDRESS.")
+                remedy: "Specify --acme-email ADDRESS. If all sites have a CA in the KMS, add --no-acme.")
+        }
+        if email == nil, found?.record?.usesACME == true, try sites().contains(where: { $0.record?.issuer == nil }) {
+            throw CommandFailure(.input, "sites of the group need ACME", remedy: "Specify --acme-email ADDRESS.")
         }
         var variables: [String: String] = ACMESettings.variablesToSave()
         variables.merge(old?.variables ?? [:]) { new, _ in new }
@@ -132,7 +141,8 @@ package struct RenewerSetup {
             variables: variables.filter { !$0.value.isEmpty },
             account: old?.account ?? found?.record?.thumbprint ?? "", formerAccounts: old?.formerAccounts ?? [],
             accountTime: old?.accountTime, syncWait: options.syncWait ?? old?.syncWait,
-            importedKeys: try keyPolicy(options, after: old), usesTimer: options.usesTimer)
+            importedKeys: try keyPolicy(options, after: old), usesTimer: options.usesTimer,
+            keepsChains: kms.storesChains ? nil : true)
     }
 
     /// A new machine takes the policy from the KMS, so that it replaces no key that the old one kept.
@@ -228,13 +238,6 @@ package struct RenewerSetup {
         )
     }
 
-    private func record(for settings: RenewerSettings) throws -> RenewerRecord {
-        RenewerRecord(
-            host: ServerReport.bounded(ServerReport.hostName), thumbprint: settings.account,
-            acmeServer: settings.acmeServer, usesDNS: try settings.hasDNSProvider(), httpPort: settings.httpPort,
-            importedKeys: settings.importedKeys)
-    }
-
     // MARK: Removal
 
     package var exists: Bool { found?.exists == true || hasOwnFolder }
@@ -249,7 +252,8 @@ package struct RenewerSetup {
 
     /// The sites that nothing renews without it.
     package func sites() throws -> [StoredSite] {
-        guard let found, found.record != nil else { return [] }
+        if !kms.storesChains { kms.chainFolder = try (try? folder.settings())?.chainFolder(in: folder) }
+        guard let found, found.record != nil || kms.chainFolder != nil else { return [] }
         return try GroupContents(kms).sites.filter { $0.groupID == found.groupID && $0.record?.renewal == .renewer }
     }
 

@@ -95,8 +95,13 @@ package struct RotationFacts {
 
     package var stolen: ArraySlice<Version> { versions.prefix(stolenCount) }
 
-    /// The certificates of stolen versions that a client could still accept.
-    package var stolenCertificates: [CertificateChain] {
+    /// The certificates of stolen versions that a client could still accept, and that their CA can revoke.
+    package var stolenCertificates: [CertificateChain] { valid.filter { site.record?.isFromOwnCA($0) != true } }
+
+    /// When the last of the others expires.
+    package var endOfUnrevocable: Int64? { valid.filter { site.record?.isFromOwnCA($0) == true }.map(\.expiry).max() }
+
+    private var valid: [CertificateChain] {
         stolen.flatMap(\.certificates).filter { $0.expiry > now && !$0.isSelfSigned }
     }
 

@@ -15,7 +15,7 @@ package final class RotationRun {
     package private(set) var isChanged: Bool = false
     private let connect: Connect
     /// Nil unless this machine is the site's renewer.
-    private let renewer: Renewer?
+    private let renewer: (any SiteRenewer)?
     private let caller: RotationNeed.Caller
     private let now: () -> Int64
     private var history: KeyHistory
@@ -28,7 +28,7 @@ package final class RotationRun {
     ///   - history: if the caller has read it. Only a retirement relies on that copy.
     ///   - alwaysRetires: whether replaced versions are also retired if the key has no renewer.
     package init(
-        _ site: StoredSite, history: KeyHistory? = nil, for caller: RotationNeed.Caller, renewer: Renewer?,
+        _ site: StoredSite, history: KeyHistory? = nil, for caller: RotationNeed.Caller, renewer: (any SiteRenewer)?,
         alwaysRetires: Bool = false, now: @escaping () -> Int64, connect: @escaping Connect
     ) throws {
         self.connect = connect
@@ -78,9 +78,13 @@ package final class RotationRun {
     package func next(rereading: Bool = false, for other: RotationNeed.Caller? = nil) throws -> RotationNeed {
         let kms = try connect()
         let site = try kms.current(facts.site)
-        if rereading || !history.versions.contains(where: site.chain.isFor) { history = try kms.history(ofKey: key) }
+        if rereading || !history.versions.contains(where: site.chain.isFor) {
+            history = try kms.history(ofKey: site.key)
+        }
         facts = try RotationFacts(site, history, state: renewer?.state(ofKey: key), theft: theft, now: now())
         if alwaysRetires { facts.retires = true }
+        // A folder forgets a certificate before its key is due.
+        if kms.chainFolder != nil { facts.retires = false }
         if let renewer { facts.syncWait = renewer.syncWait }
         guard RotationNeed.of(facts, for: other ?? caller).dependsOnReports else {
             return .of(facts, for: other ?? caller)
@@ -105,7 +109,7 @@ package final class RotationRun {
             guard record.compromise?.publicKey != stolen else { return }
             record.compromise = SiteRecord.Compromise(publicKey: stolen, time: now())
         }
-        _ = try connect().rotate(key: key)
+        _ = try connect().replace(key: key)
         isChanged = true
     }
 
@@ -113,8 +117,7 @@ package final class RotationRun {
     private func revoke(_ keys: [Sobject], _ certificates: [CertificateChain]) throws {
         // A key can revoke any account's certificate, but only while it signs. The accounts can still try afterwards.
         let certificates = certificates.filter { !revokeWithOwnKey($0) }
-        let targets = keys.map { KeyTarget(id: $0.keyID.text, name: $0.name ?? $0.keyID.text) }
-        let result = try connect().apply(.revoke(isCompromised: true), following: KeyChangePlan(targets: targets))
+        let result = try connect().stop(stolen: keys)
         revokedKeys += result.changed.map(\.target.id)
         if !revokedKeys.isEmpty { isChanged = true }
         let failures = result.failed.map(\.failure) + (try certificates.compactMap(revoke))
@@ -133,8 +136,9 @@ package final class RotationRun {
 
     /// The site may have changed its CA since this certificate.
     private func job(for certificate: CertificateChain) throws -> RenewalJob? {
-        let hasCA = certificate.notes.site?.acmeServer != nil
-        return try renewer?.job(forKey: key, hasCA ? certificate : facts.site.chain, orders: false)
+        var chain = certificate
+        if chain.notes.site?.acmeServer == nil { chain.notes.site = facts.site.record }
+        return try renewer?.job(forKey: key, chain, orders: false)
     }
 
     private func revoke(_ certificate: CertificateChain) throws -> CommandFailure? {

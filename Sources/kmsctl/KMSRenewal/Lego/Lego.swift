@@ -13,7 +13,7 @@ import OpenSSLCrypto
 ///
 /// Each call runs in an empty directory with a link to the accounts. So lego never finds an old certificate or a
 /// configuration file, and never overwrites a certificate of the operator's.
-package final class Lego: ACMEClient {
+package final class Lego: Issuer {
     package struct Outcome {
         package let log: LegoLog
         package let failure: Subprocess.Failure?
@@ -121,10 +121,10 @@ package final class Lego: ACMEClient {
     }
 
     /// Registers an account if there is none.
-    package func order(_ request: String, for names: [AlternativeName], in directory: String) throws -> Validation {
+    package func order(_ request: CSR, for names: [AlternativeName], in directory: String) throws -> Validation {
         let directory = Target.absolute(directory)
         let file = directory + "/request.csr"
-        try PrivateFile.write(Array(request.utf8), to: file)
+        try PrivateFile.write(Array(request.pem.utf8), to: file)
         if options.has("profile"), !supportsProfiles() {
             throw CommandFailure(
                 .issuance, "the site requires an ACME profile, which the installed lego lacks", cause: .unsupported,

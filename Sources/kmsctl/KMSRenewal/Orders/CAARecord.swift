@@ -28,6 +28,10 @@ package struct CAARecord: Encodable, Hashable {
 extension RenewalJob {
     /// The records for its orders and its test orders. A missing account is registered, and nothing is ordered.
     package func caaRecords() throws -> [CAARecord] {
+        guard let acme else {
+            throw CommandFailure(
+                .input, "the site's CA is in the KMS, and reads no DNS", remedy: "It needs no CAA record.")
+        }
         let names = try siteNames ?? connect().closing { try store.current(key, $0).siteNames }
         // A wildcard's record stands at its parent.
         let domains = names.filter { AlternativeName(address: $0) == nil }.map { String($0.trimmingPrefix("*.")) }

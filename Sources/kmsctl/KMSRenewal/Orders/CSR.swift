@@ -8,9 +8,11 @@ import OpenSSLCrypto
 package struct CSR {
     package private(set) var pem: String
     package private(set) var publicKey: [UInt8]
+    /// Whether its key was erased after this signature.
+    private(set) var isTemporary: Bool = false
     private let names: [AlternativeName]
 
-    init(for names: [AlternativeName], key: Sobject, _ kms: any KeyManager) throws {
+    package init(for names: [AlternativeName], key: Sobject, _ kms: any KeyManager) throws {
         pem = try kms.signingRequest(for: names, key: key)
         publicKey = key.publicKeyInfo ?? []
         self.names = names
@@ -21,6 +23,7 @@ package struct CSR {
         let context = try ToolContext.get()
         let key = try PrivateKey.generate(PublicKey(subjectPublicKeyInfo: publicKey, in: context).kind(), in: context)
         var request = self
+        request.isTemporary = true
         request.publicKey = try key.subjectPublicKeyInfo()
         request.pem = try SigningRequest.pem(
             names: names, key: PublicKey(subjectPublicKeyInfo: request.publicKey, in: context), rsa: nil, in: context

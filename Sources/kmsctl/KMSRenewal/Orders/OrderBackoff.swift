@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /// The error of an order that the CA wants to get later, as at a rate limit.
-struct OrderDeferral: Error {
+package struct OrderDeferral: Error {
     let reason: String
-    let seconds: Int64
+    package let seconds: Int64
 
     /// Let's Encrypt's longest limit lasts a week.
     static var maxSeconds: Int64 { 7 * 86_400 }

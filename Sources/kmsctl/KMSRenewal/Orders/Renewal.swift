@@ -18,7 +18,7 @@ package final class Renewal {
     private let formerKeyName: String?
     private var options: Options
     private var store: ChainStore { job.store }
-    private let acme: any ACMEClient
+    private let issuer: any Issuer
     private var state: RenewalState { job.state }
     private var record: RenewalState.Record = RenewalState.Record()
     private var step: RenewalResult.Step = .check
@@ -40,7 +40,7 @@ package final class Renewal {
         keyName = options.newKey ?? job.key
         formerKeyName = keyName == job.key ? nil : job.key
         self.options = options
-        acme = job.client(job.acme)
+        issuer = job.issuer
         rules = job.rules
     }
 
@@ -111,7 +111,7 @@ package final class Renewal {
         try explained {
             let key = try begin()
             if let failure = droppedNames { throw failure }
-            try acme.checkReady()
+            try issuer.checkReady()
             if try !replacesImported(key) { try refuseCompromised(key) }
             // Most CAs issue a real certificate for a test, so the site's key only shows that it signs a CSR.
             let request = try withKMS { try CSR(for: options.names, key: key, $0) }.forTemporaryKey()
@@ -120,7 +120,7 @@ package final class Renewal {
             if validation == .reused { chain = try state.withScratchDirectory { try order(request, in: $0) } }
             if validation == .reused { Output.note(wording.untested(names)) }
             return TestResult(
-                chain: chain, server: acme.server, downgrade: try checked(chain).downgrade, validation: validation)
+                chain: chain, server: issuer.server, downgrade: try checked(chain).downgrade, validation: validation)
         }
     }
 
@@ -146,7 +146,7 @@ package final class Renewal {
             return key
         }
         guard !options.names.isEmpty else { throw wording.lackOfNames }
-        advice = acme.advice(on: current)
+        advice = issuer.advice(on: current)
         if let offset = advice.clockOffset {
             // The Date header is rounded down, and older than its arrival.
             rules.clockCorrection = offset + 2
@@ -190,11 +190,11 @@ package final class Renewal {
     }
 
     /// A certificate from elsewhere, such as an imported one, is taken for one of the configured CA.
-    private func adoptCurrent() { record.adopt(current, from: acme.server) }
+    private func adoptCurrent() { record.adopt(current, from: issuer.server) }
 
     private func need() throws -> RenewalNeed {
         var facts = RenewalNeed.Facts(
-            current, keys: keys, history: history, wanted: names, server: acme.server, state, record, now: rules.now)
+            current, keys: keys, history: history, wanted: names, server: issuer.server, state, record, now: rules.now)
         facts.isForced = options.isForced
         // The CA's advice is read last, because a chain that is replaced anyway need not be valid.
         if case .order(let reason) = RenewalNeed.of(facts), reason != .due { return .order(reason) }
@@ -224,7 +224,7 @@ package final class Renewal {
 
     private func renew(_ key: Sobject) throws {
         if let failure = droppedNames { throw failure }
-        let settings = try RenewalState.digest(acme.settings + options.names.map(\.text))
+        let settings = try RenewalState.digest(issuer.settings + options.names.map(\.text))
         if record.settings != settings {
             record.settings = settings
             record.lastOrder = nil
@@ -246,6 +246,7 @@ package final class Renewal {
             current = chain
         }
         adoptCurrent()
+        if options.dropsNames { try issuer.keep(names: options.names) }
         job.siteNames? = issued.names.map(\.text)
         try state.remove(state.orderDirectory)
     }
@@ -269,8 +270,9 @@ package final class Renewal {
     }
 
     private func obtain(for key: inout Sobject) throws -> CertificateChain {
-        try acme.checkReady()
-        if !options.isForced {
+        try issuer.checkReady()
+        // Only an ACME CA has rate limits and challenges.
+        if !options.isForced, job.acme != nil {
             try waitAfterFailures()
             try waitForServers()
         }
@@ -332,7 +334,7 @@ package final class Renewal {
     }
 
     private func order(_ request: CSR, in directory: String) throws -> CertificateChain {
-        validation = try acme.order(request.pem, for: options.names, in: directory)
+        validation = try issuer.order(request, for: options.names, in: directory)
         guard let chain = state.chains(in: directory).first(where: { $0.publicKeyInfo == request.publicKey }) else {
             throw wording.refusal(.otherKey)
         }

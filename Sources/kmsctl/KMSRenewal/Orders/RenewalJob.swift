@@ -14,13 +14,18 @@ package struct RenewalJob {
         servers: [String], seconds: Int64
     )?
 
+    package enum Source {
+        case acme(ACMESettings)
+        case own(OwnIssuer)
+    }
+
     package let key: String
     package let store: ChainStore
-    package var acme: ACMESettings
+    package private(set) var source: Source
     package var state: RenewalState
     package let rules: CertificateRules
     package let connect: Connect
-    package var client: (ACMESettings) -> any ACMEClient = { $0.lego }
+    package var client: (ACMESettings) -> any Issuer = { $0.lego }
     /// The KMS's clock, which is asked if the CA's is unknown.
     package var kmsTime: () -> Int64?
     /// The names that the timer orders; nil if only a run finds them out.
@@ -31,22 +36,35 @@ package struct RenewalJob {
     var recordsChecks: Bool = false
     /// Without it, any key gets a certificate.
     var keyRule: ImportedKeyRule?
-    var stolenKeyRemedy: String = "Replace it: see \"A stolen key\" in emergencies.md."
+    package var stolenKeyRemedy: String = "Replace it: see \"A stolen key\" in emergencies.md."
     var serverWait: ServerWait = { _, _ in nil }
     /// A remedy that knows this machine's setup, if there is a better one than the failure has.
     package var remedy: (CommandFailure, Renewal) -> String? = { _, _ in nil }
 
     package init(
-        key: String, store: ChainStore, acme: ACMESettings, state: RenewalState, rules: CertificateRules,
+        key: String, store: ChainStore, source: Source, state: RenewalState, rules: CertificateRules,
         connect: @escaping Connect
     ) {
         self.key = key
         self.store = store
-        self.acme = acme
+        self.source = source
         self.state = state
         self.rules = rules
         self.connect = connect
         kmsTime = { (try? connect() as? AdminClient)?.target.serverTime() }
+    }
+
+    /// Nil with a CA in the KMS.
+    package var acme: ACMESettings? {
+        get { if case .acme(let settings) = source { settings } else { nil } }
+        set { if let newValue { source = .acme(newValue) } }
+    }
+
+    var issuer: any Issuer {
+        switch source {
+        case .acme(let settings): client(settings)
+        case .own(let issuer): issuer
+        }
     }
 
     /// Orders a certificate that is not stored, and records the result.
@@ -54,7 +72,7 @@ package struct RenewalJob {
     /// - Parameter servers: see `RenewalResult.servers`.
     package func test(_ options: Renewal.Options = .init(), servers: String? = nil) throws -> Renewal.TestResult {
         var job = self
-        job.acme.options = acme.options.forDryRun
+        if let acme { job.acme?.options = acme.options.forDryRun }
         let renewal = Renewal(job, options)
         func record(_ change: (inout RenewalResult) -> Void) throws {
             if isLikeTimer(options) { try changeResult(for: renewal.names, change) }
@@ -69,7 +87,7 @@ package struct RenewalJob {
             do {
                 var test = try renewal.dryRun()
                 // No client trusts a staging CA.
-                if test.server != acme.options.server { test.downgrade = nil }
+                if let acme, test.server != acme.options.server { test.downgrade = nil }
                 try record { result in
                     guard let problem = test.downgrade else { return result.passTest(test.validation, at: rules.now) }
                     result.fail(CommandFailure(problem), at: .test)
@@ -102,7 +120,8 @@ package struct RenewalJob {
     {
         var names = siteNames ?? ordered.map(\.text)
         if names.isEmpty { names = record.lastResult?.names ?? [] }
-        let digest = try RenewalState.digest(acme.identity + names.sorted() + [keyRule?.choice.rawValue ?? ""])
+        let identity = acme?.identity ?? issuer.settings
+        let digest = try RenewalState.digest(identity + names.sorted() + [keyRule?.choice.rawValue ?? ""])
         var result = RenewalResult(settings: digest, names: names)
         if let recorded = record.lastResult, recorded.settings ?? digest == digest { result = recorded }
         result.settings = digest
@@ -146,9 +165,12 @@ package struct RenewalJob {
     ///
     /// - Returns: false if the key no longer signs, or the CA has not confirmed it.
     package func revokeWithOwnKey(_ chain: CertificateChain) -> Bool {
+        guard let acme else { return false }
         do {
             return try connect().closing { kms in
-                guard let version = try kms.version(ofKey: key, for: chain), version.canSign else { return false }
+                guard let version = try kms.version(ofKey: chain.keyName ?? key, for: chain), version.canSign else {
+                    return false
+                }
                 try state.whileLocked {
                     try state.markKeyCompromised(of: chain)
                     try client(acme).revoke(chain) { try kms.sign($0, with: $1, key: version) }
@@ -164,6 +186,7 @@ package struct RenewalJob {
 
     /// Tries the former accounts too, because some CAs let only the account that ordered a certificate revoke it.
     package func revoke(_ chain: CertificateChain, reason: Int) throws {
+        guard let acme else { return try issuer.revoke(chain, reason: reason, in: "") }
         var failures: [CommandFailure] = []
         for account in [acme.options.importedAccount] + acme.formerAccounts {
             var settings = acme

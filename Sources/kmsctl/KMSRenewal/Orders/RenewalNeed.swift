@@ -66,7 +66,9 @@ extension RenewalNeed.Facts {
         guard let current, !current.isPlaceholder, !current.awaitsFirstOrder else { return }
         if let keys, keys.canSign[current.publicKeyInfo] != true { return }
         renewalTime = record.renewalTime(of: current, now: now)
-        isRevoked = state.isRevoked(current) || state.isConfirmedStolen(publicKey: current.publicKeyDigest)
+        isRevoked =
+            state.isRevoked(current) || current.listsAsRevoked(current)
+            || state.isConfirmedStolen(publicKey: current.publicKeyDigest)
         lacksNames = !wanted.isEmpty && !Set(current.alternativeNames).isSuperset(of: wanted)
         hasUncertifiedKey = keys?.lacksCertificate(among: [current] + history) == true
         hasStaleAdvice = true

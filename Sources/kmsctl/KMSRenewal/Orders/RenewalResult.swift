@@ -83,9 +83,9 @@ package struct RenewalResult: Codable, Equatable {
     /// - Parameter site: the arguments with which a `site` command selects the site.
     package func problem(ofSite site: String) -> CommandFailure? {
         guard let failure else { return nil }
-        var retry = "To test again now, and to see lego's messages, run `kmsctl site renew \(site) --dry-run`."
+        var retry = "To test again now, and to see the details, run `kmsctl site renew \(site) --dry-run`."
         if failedStep == .order {
-            retry = "To retry now, and to see lego's messages, run `kmsctl site renew \(site)`."
+            retry = "To retry now, and to see the details, run `kmsctl site renew \(site)`."
         }
         return CommandFailure(
             .issuance, failedStep == .test ? "in a test order, \(failure.message)" : failure.message,

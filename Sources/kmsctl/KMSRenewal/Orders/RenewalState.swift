@@ -183,7 +183,14 @@ package struct RenewalState {
     }
 
     /// Whether an operator has ordered this machine to revoke that key.
-    func isConfirmedStolen(publicKey digest: String) -> Bool { Path.isTaken(theftFile(of: digest)) }
+    package func isConfirmedStolen(publicKey digest: String) -> Bool { Path.isTaken(theftFile(of: digest)) }
+
+    /// Whether the procedure for that key is finished, for a renewer whose credential cannot finish it.
+    package func isReplaced(stolenKey digest: String) -> Bool { Path.isTaken(theftFile(of: digest) + "-replaced") }
+
+    package func markReplaced(stolenKey digest: String) throws {
+        try PrivateFile.replace(theftFile(of: digest) + "-replaced", with: [], mode: 0o600)
+    }
 
     func confirmStolen(publicKey digest: String) throws {
         try PrivateFile.makeFolder(of: recordFile)
@@ -207,7 +214,7 @@ package struct RenewalState {
     }
 
     /// Revokes a certificate at the CA, and records that.
-    package func revoke(_ chain: CertificateChain, reason: Int, with client: any ACMEClient) throws {
+    package func revoke(_ chain: CertificateChain, reason: Int, with client: any Issuer) throws {
         try whileLocked {
             try client.checkReady()
             if reason == Self.keyCompromise { try markKeyCompromised(of: chain) }

@@ -30,7 +30,7 @@ struct NamedFiles {
             self.init(roots: [], services: service.root)
             return
         }
-        let running = (sockets.at(service.probe.address) + service.sockets(among: sockets)).flatMap {
+        let running = ((service.probe.map { sockets.at($0.address) } ?? []) + service.sockets(among: sockets)).flatMap {
             ProgramConfiguration.files(of: $0.processIDs)
         }
         let usual = service.unit == nil && !running.isEmpty ? [] : known.files.flatMap { Path.matching(prefix + $0) }

@@ -35,7 +35,7 @@ final class ListenerSearch {
             return keys.contains(other.publicKeyInfo) && other.names.overlap(chain.names)
         }
         let examples = chain.names.compactMap { HostName.example(of: $0.text) }.prefix(Self.maxNames)
-        let names = ([service.probe.serverName] + examples.map(Optional.some) + [nil]).unique
+        let names = ([service.probe?.serverName] + examples.map(Optional.some) + [nil]).unique
         var listeners = service.listeners
         var searched = again ? [] : service.searched ?? []
         let hasNewNames = service.searchedCertificate != chain.fingerprint
@@ -67,8 +67,8 @@ final class ListenerSearch {
     /// How a handshake begins at this address; nil if none succeeds.
     private func way(to text: String, of service: Service, _ chain: CertificateChain) -> TLSProbe? {
         guard !plain.contains(text), let address = SocketAddress(text) else { return nil }
-        let protocols = [service.probe.startTLS].compactMap(\.self) + (service.known?.startTLS ?? StartTLS.allCases)
-        for probe in TLSProbe(address, serverName: service.probe.serverName).variants(with: protocols) {
+        let protocols = [service.probe?.startTLS].compactMap(\.self) + (service.known?.startTLS ?? StartTLS.allCases)
+        for probe in TLSProbe(address, serverName: service.probe?.serverName).variants(with: protocols) {
             do {
                 _ = try handshake(probe, chain.leaf)
                 return probe

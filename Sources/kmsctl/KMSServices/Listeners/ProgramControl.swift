@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import Glibc
 import KMSChains
 import KMSServing
 import KMSSupport
@@ -24,9 +25,29 @@ package protocol ProgramControl: AnyObject, ServerControl {
         certificates: [Certificate], signer: Signer
     )
     func restart(unit: String) throws(Subprocess.Failure)
+    /// Whether a client's user can sign with its files and variables.
+    func signs(for client: Service) -> Served
 }
 
 extension ProgramControl {
+    /// OpenSSL's command takes the client's place, because a job is seldom running.
+    package func signs(for client: Service) -> Served {
+        guard let account = try? client.account else { return .notLoaded("the user \(client.user) does not exist") }
+        guard let openssl = Subprocess.programs(named: "openssl", in: "/usr/bin:/usr/local/bin").first else {
+            return .unknown("the command openssl is not installed")
+        }
+        let change = ["/usr/bin/setpriv", "--reuid=\(account.user)", "--regid=\(account.group)", "--init-groups", "--"]
+        let request = [openssl, "req", "-new", "-subj", "/CN=test", "-key", client.keyPath, "-out", "/dev/null"]
+        let command = (account.user == geteuid() ? [] : change) + ["/usr/bin/env"] + client.variables + request
+        do {
+            let (output, failure) = try Subprocess.capture(command, environment: .basic)
+            guard failure != nil else { return .served }
+            return .notLoaded("\(client.user) cannot sign with \(client.keyPath): \(output.prefix { !$0.isNewline })")
+        } catch {
+            return .unknown(CommandFailure(error).message)
+        }
+    }
+
     package var isRunning: Bool { false }
     package func test() -> Int { 10 }
     package func response(to probe: HTTPProbe) -> HTTPProbe.Response { probe.send() }

@@ -24,11 +24,12 @@ struct ProgramTarget: DeploymentTarget {
         var configured: [Predecessor] { [] }
         var endangered: [Predecessor] { [] }
 
-        func now() -> Served { Self.result(of: handshakes()) }
+        func now() -> Served { service.isClient ? control.signs(for: service) : Self.result(of: handshakes()) }
 
         func failure(_ finding: Served) -> CommandFailure? { failure(finding, of: file, log: nil) }
 
         func after(_ reload: Reload) -> Served {
+            guard !service.isClient else { return now() }
             let checks = settled(by: reload.deadline)
             guard server.restartUnits(of: service, behind: checks) else { return Self.result(of: checks) }
             return Self.result(of: settled(by: graceTime))

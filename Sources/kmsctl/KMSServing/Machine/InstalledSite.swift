@@ -56,6 +56,8 @@ package struct InstalledSite {
     package var usesTimer: Bool = false
     /// Whether another server's installation of the site answers for its renewal.
     package var isFollower: Bool = false
+    /// Whether its server uses it only as a TLS client.
+    package var isClient: Bool = false
     /// What its server has recorded about it. Only that kind of server reads this.
     package var record: Any?
 

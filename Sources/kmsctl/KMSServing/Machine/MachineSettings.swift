@@ -16,7 +16,7 @@ package struct MachineSettings {
 
     /// With them, the second KMS is checked.
     package var connection: ConnectionOptions?
-    package var acmeClient: (ACMESettings) -> any ACMEClient = { $0.lego }
+    package var acmeClient: (ACMESettings) -> any Issuer = { $0.lego }
 
     /// How long a stopped server has to come back before that is reported.
     package var restartSeconds: Int = 0

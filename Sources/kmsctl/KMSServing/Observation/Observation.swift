@@ -129,6 +129,8 @@ package struct Observation {
     package var revoked: Set<String> = []
     /// Nil unless this machine renews the site.
     var renewalFacts: RenewalNeed.Facts?
+    /// Whether this server renews the site, and the replacement of its stolen key is unfinished.
+    var hasStolenKey: Bool = false
     package var lastRenewal: RenewalResult?
     /// When this machine renews the stored chain.
     package var renewalTime: Int64? { renewalFacts?.nextOrder }

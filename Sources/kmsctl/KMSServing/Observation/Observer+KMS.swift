@@ -91,6 +91,8 @@ extension Observer {
         throws
     {
         guard var record = seen.record, !site.isFollower else { return }
+        // A renewer that publishes its chains has no record in the KMS.
+        if site.followsURL, record.renewal == .renewer { return }
         if let name = site.adoptedBy, name == record.adoptedBy {
             record.renewal = record.renewal.corrected(isSelfRenewed: site.isRenewedBySync)
         }
@@ -148,7 +150,7 @@ extension Observer {
 
     /// A deployment leaves out an expired cross-certificate.
     private func asServed(_ chain: CertificateChain) -> CertificateChain {
-        var served = Replacement(of: nil, by: chain, rules: host.rules).chain
+        var served = Replacement(of: nil, by: chain, rules: host.rules.forClient(chain.isOnlyForClients)).chain
         served.notes = chain.notes
         return served
     }
@@ -180,7 +182,7 @@ extension Observer {
         if newest != nil, seen.storedChain != nil, current?.publicKeyInfo != keys.newest || mayBeRollback {
             seen.history = try site.store?.history(name, slot.kms()) ?? []
             let worse = seen.history.filter {
-                Replacement(of: seen.installed, by: $0, rules: host.rules).downgrade != nil
+                Replacement(of: seen.installed, by: $0, rules: host.rules.forClient(site.isClient)).downgrade != nil
             }
             seen.downgrades = Set(worse.map(\.fingerprint))
         }

@@ -137,8 +137,14 @@ package final class Observer {
     private func readRenewalState(of site: InstalledSite, into seen: inout Observation) {
         guard let state = try? site.renewalState else { return }
         let known = [seen.installed, seen.servedChain, seen.storedChain].compactMap(\.self) + seen.history
-        seen.revoked = Set(known.filter(state.isRevoked).map(\.fingerprint))
+        let stored = seen.storedChain
+        seen.revoked = Set(
+            known.filter { state.isRevoked($0) || stored?.listsAsRevoked($0) == true }.map(\.fingerprint))
         guard site.isRenewedBySync else { return }
+        let stolen = [seen.record?.compromise?.publicKey, seen.installed?.publicKeyDigest].compactMap(\.self)
+        seen.hasStolenKey = stolen.contains {
+            state.isConfirmedStolen(publicKey: $0) && !state.isReplaced(stolenKey: $0)
+        }
         let renewal = state.read()
         seen.lastRenewal = renewal.lastResult
         seen.renewalFacts = RenewalNeed.Facts(

@@ -25,7 +25,7 @@ package struct SiteRules {
             server?.configuration(self), files(), certificate(), key(), server?.handshake(self), chain(),
             otherListener(),
             server?.records(self), store(), server?.leftovers(self), operation(), server?.process(self), fallback(),
-            names(), formerKey(), upcoming(), caOutage(), schedule(), lateness(),
+            names(), stolenKey(), formerKey(), upcoming(), caOutage(), schedule(), lateness(),
         ]
         return results.compactMap(\.self)
     }
@@ -181,12 +181,22 @@ package struct SiteRules {
 
     private func fallback() -> Difference? { seen.fallbackGap.map { (.fallbackBehind, $0) } }
 
+    private func stolenKey() -> Difference? {
+        guard seen.hasStolenKey else { return nil }
+        return (
+            .stolenKey,
+            CommandFailure(
+                .data, "the replacement of its stolen key is unfinished",
+                remedy: "As the administrator, run `kmsctl site rotate \(siteArgument) --compromised`.")
+        )
+    }
+
     private func formerKey() -> Difference? {
         guard seen.hasFormerKey else { return nil }
         let stolen = "If the key was stolen, add --compromised --again."
         let remedy =
             switch site.renewedBy {
-            case .sync: "Run `kmsctl site rotate \(siteArgument)`. If the key was stolen, see emergencies.md."
+            case .sync: "Run `kmsctl site rotate \(siteArgument)`. \(stolen)"
             case .manual: "As the administrator, run `kmsctl site rotate \(keyName.shellWord) --csr FILE`. \(stolen)"
             default: "On the renewer, run `kmsctl site rotate \(keyName.shellWord)`. \(stolen)"
             }

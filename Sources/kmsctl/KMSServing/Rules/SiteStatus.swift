@@ -20,7 +20,7 @@ package struct SiteStatus {
     package var severity: Finding.Level { differences.first?.kind.level ?? .ok }
     /// Whether it has a failure of its own, and does not just need a new certificate or key.
     package var isBroken: Bool {
-        let needs: [FindingKind] = [.overdue, .unrenewed, .caUnreachable, .formerKey]
+        let needs: [FindingKind] = [.overdue, .unrenewed, .caUnreachable, .formerKey, .stolenKey]
         return differences.contains { $0.kind.level == .failure && !needs.contains($0.kind) }
     }
     /// Whether the server's configuration does not use its files.

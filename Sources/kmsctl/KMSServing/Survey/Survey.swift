@@ -247,19 +247,26 @@ package struct Survey {
         let isTrusted = { (chain: CertificateChain) in
             !status.observation.hasSigned || observer.host.rules.trusts(chain)
         }
+        if status.site.isClient, status.observation.hasSigned {
+            return .ok(
+                .serving, of: status.site.title, "the client has its certificate, and the KMS signs with its key")
+        }
         if let doubt = doubt(about: status, isTrusted: isTrusted) { return doubt }
         guard status.observation.hasSigned else {
             return .unknown(
                 .serving, of: status.site.title, "no handshake was made",
                 remedy: machine.server(of: status.site).map { "Run `\($0.checkCommand)`." })
         }
-        return .ok(.serving, of: status.site.title, "the KMS signed a handshake with a trusted chain")
+        let chain = status.hasOwnCA ? "a chain from your own CA" : "a trusted chain"
+        return .ok(.serving, of: status.site.title, "the KMS signed a handshake with \(chain)")
     }
 
     private func doubt(about status: SiteStatus, isTrusted: (CertificateChain) -> Bool) -> Finding? {
         let site = status.site
         if let doubt = status.observation.server?.doubt(about: site) { return doubt }
-        guard let chain = status.observation.installed, !isTrusted(chain) else { return nil }
+        guard let chain = status.observation.installed, !site.isClient, !status.hasOwnCA, !isTrusted(chain) else {
+            return nil
+        }
         return .unknown(
             .serving, of: site.title, "the KMS signs, but this machine does not trust the chain",
             remedy: "Unless the CA is private, install its full chain, and not one from a staging CA.")
@@ -267,6 +274,10 @@ package struct Survey {
 }
 
 extension SiteStatus {
+    fileprivate var hasOwnCA: Bool {
+        observation.installed.map { observation.record?.isFromOwnCA($0) == true } ?? false
+    }
+
     /// A test of the site's renewal would then often show only the effect.
     package var hasOwnFailure: Bool { (isBroken && state.row.question != .failover) || isUnused }
 }

@@ -66,7 +66,7 @@ package final class ServerUpdate {
         guard let slot = observer.slot(of: site), let key = key ?? site.key, let store else { return nil }
         let deployment = Deployment(
             key: key, store: store, output: file, server: server.target(of: site),
-            rules: observer.host.rules, connect: slot.kms)
+            rules: observer.host.rules.forClient(site.isClient), connect: slot.kms)
         deployment.allowsDowngrade = allowsDowngrade
         deployment.fillsGap = true
         return (site, slot, deployment)

@@ -236,7 +236,9 @@ package final class SiteSync {
             }
         }
         // The reload can also have repaired a site that had no step.
-        let unserved = (byNeed[false] ?? []).filter { $0.status.observation.served.cause != nil }
+        let unserved = (byNeed[false] ?? []).filter {
+            $0.status.observation.served.cause != nil || $0.status.observation.listenerFault != nil
+        }
         try observeAgain(pending + unserved, afterChangeOf: server)
     }
 

@@ -56,7 +56,14 @@ package struct CommandAccess {
             return try asRenewers(ofSlot)
         }
         do {
-            return try own(SharedSession { [options] in try options.connect(for: need) })
+            return try own(
+                SharedSession { [options] in
+                    let kms = try options.connect(for: need)
+                    if let slot = (kms as? OtherKMS)?.slot.label {
+                        kms.chainFolder = candidates.first { $0.settings.slot == slot }?.chainFolder
+                    }
+                    return kms
+                })
         } catch let failure as CommandFailure where [.unauthenticated, .input].contains(failure.code) {
             guard IdentityRule.fallsBackToRenewer(for: need, facts) else {
                 let isExplicit = facts.hasKeyFile || facts.namesSlot || facts.address == .option

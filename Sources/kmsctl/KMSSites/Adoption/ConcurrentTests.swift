@@ -33,7 +33,7 @@ final class ConcurrentTests {
         next += 1
         do {
             var job = try jobs[index].get()
-            if job.state.hasOwnLock { job.acme.whileWaiting = { [self] _ in if mayStartNext { startNext() } } }
+            if job.state.hasOwnLock { job.acme?.whileWaiting = { [self] _ in if mayStartNext { startNext() } } }
             busy.formUnion(job.subjects)
             defer { busy.subtract(job.subjects) }
             results[index] = .success(try job.test())
@@ -55,6 +55,7 @@ extension RenewalJob {
     fileprivate var subjects: [String] { [key] + (siteNames ?? []) }
 
     fileprivate var testAccount: [String] {
-        [acme.options.server, acme.options.accountName, acme.options.importedAccount ?? ""]
+        guard let options = acme?.options else { return [] }
+        return [options.server, options.accountName, options.importedAccount ?? ""]
     }
 }

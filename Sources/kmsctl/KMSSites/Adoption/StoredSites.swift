@@ -43,7 +43,7 @@ final class StoredSites {
         let canList: Bool = kms.hasPagedInventory || hasServerPolicy || !objects.isEmpty
         isListed = storesChains && canList
         let contents = try isListed ? GroupContents(kms, objects: objects) : nil
-        renewer = contents?.onlyRenewer
+        renewer = contents?.onlyACMERenewer
         for site in contents?.sites ?? [] {
             byKey[site.key] = site
             for name in site.chain.names { byName[name, default: []].append(site) }

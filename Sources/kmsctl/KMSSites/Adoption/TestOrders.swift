@@ -31,7 +31,7 @@ enum TestOrders {
                 // After a failure, no `site` command would find the site.
                 job.selector = nil
                 // lego's own port, a hook or a DNS provider may serve only one order at a time.
-                job.state.hasOwnLock = job.acme.options.has("http.webroot") && !job.acme.options.hasHook
+                job.state.hasOwnLock = job.acme.map { $0.options.has("http.webroot") && !$0.options.hasHook } ?? false
                 return job
             }
         }

@@ -72,10 +72,12 @@ package final class FleetAccess {
         return try contents.sites.filter { id == nil || $0.groupID == id }.map(kms().corrected)
     }
 
-    /// The group's other certificates with the site's main name, such as the RSA one beside an EC one.
+    /// The group's other certificates with the site's main name and purpose, such as the RSA one beside an EC one.
     package func twins(of site: StoredSite) -> [StoredSite] {
         let name = site.mainName
-        return contents.sites.filter { $0.groupID == site.groupID && $0.key != site.key && $0.hasName(name) }
+        return contents.sites.filter {
+            $0.groupID == site.groupID && $0.key != site.key && $0.hasName(name) && $0.isForClient == site.isForClient
+        }
     }
 
     package func renewedBy(_ site: StoredSite) -> RenewedBy {
@@ -96,11 +98,11 @@ package final class FleetAccess {
     package func site(named name: String) throws -> StoredSite {
         if let site = try findSite(named: name) { return site }
         if let damaged = contents.damaged.first(where: { $0.key == name }) { throw damaged.failure }
-        guard try kms().storesChains else {
+        guard try kms().hasChainStore else {
             throw CommandFailure(
                 .notFound, "kmsctl stores no certificates in this KMS, so only the web server knows the site",
                 remedy:
-                    "Run this command as root on the web server. For a new key, add --key NEW."
+                    "Run this command as root on the web server or the renewer."
             )
         }
         throw CommandFailure(.notFound, "there is no site \"\(name)\"", remedy: "See `kmsctl site list`.")
@@ -110,8 +112,12 @@ package final class FleetAccess {
 
     /// The site's renewer, if that is this machine.
     package func localRenewer(of site: StoredSite) -> Renewer? {
-        guard site.record?.renewal == .renewer, let record = renewer(of: site) else { return nil }
-        return renewers.first { $0.settings.groupID == site.groupID && $0.settings.account == record.thumbprint }
+        site.record?.renewal == .renewer ? localRenewer(ofGroup: site.groupID) : nil
+    }
+
+    func localRenewer(ofGroup id: String?) -> Renewer? {
+        guard let record = contents.renewer(ofGroup: id) else { return nil }
+        return renewers.first { $0.settings.groupID == id && $0.settings.account == record.thumbprint }
     }
 
     /// The group that this machine renews, if there is exactly one in this KMS.
@@ -125,16 +131,17 @@ package final class FleetAccess {
         return try ChainStore(file: nil).current(site.key, kms())
     }
 
-    /// The CSR for the site's next certificate.
-    func signingRequest(for site: StoredSite) throws -> String {
-        let kms: any KeyManager = try kms()
-        let chain = try chain(of: site)
-        return try kms.signingRequest(
-            for: chain.siteNames.map { .init(text: $0) }, key: kms.signingKey(site.key), replacing: chain)
-    }
-
     /// The command that stores a certificate from a CA without ACME.
     package static func importCommand(for key: String) -> String {
         "kmsctl cert import --site \(key.shellWord) --file FILE"
+    }
+}
+
+extension KeyManager {
+    /// The CSR for the site's next certificate.
+    func signingRequest(for site: StoredSite) throws -> String {
+        let chain = try current(site).chain
+        return try signingRequest(
+            for: chain.siteNames.map { .init(text: $0) }, key: signingKey(site.key), replacing: chain)
     }
 }

@@ -33,7 +33,7 @@ package enum LocalSync {
             try kms().forgetResponses()
             outcomes.compactMap(\.failure).forEach(warn)
             return outcomes.contains {
-                $0.site.server == NginxServer.name && $0.status.observation.hasSigned
+                $0.site.server == NginxServer.name && !$0.site.isClient && $0.status.observation.hasSigned
                     && !$0.status.observation.ignoresStoredChain
             }
         } catch {
@@ -59,14 +59,5 @@ extension FleetAccess {
     @discardableResult
     package func syncThisMachine(for site: StoredSite) -> Bool {
         mayServeSites && LocalSync.run(key: site.key, group: site.groupID, kms, options)
-    }
-}
-
-extension ConnectionOptions {
-    /// Without the command's own KMS and credential, so that the module's settings apply.
-    var withoutOverrides: ConnectionOptions {
-        var module = self
-        (module.apiKeyFile, module.endpoint, module.caFile, module.slot) = (nil, nil, nil, nil)
-        return module
     }
 }

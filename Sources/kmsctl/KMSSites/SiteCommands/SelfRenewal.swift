@@ -3,6 +3,8 @@ import CommandSupport
 import FortanixAPI
 import KMSAdmin
 import KMSChains
+import KMSClient
+import KMSFleet
 import KMSModel
 import KMSNginx
 import KMSRenewal
@@ -13,19 +15,22 @@ import OpenSSLCrypto
 package struct SelfRenewal {
     /// The adopted certificates with the command's name. A site can have an RSA and an EC key.
     package let sites: [InstalledSite]
-    private let nginx: LocalNginx
+    let nginx: LocalNginx
     /// A new site gets this one's settings.
     private let model: InstalledSite?
     private let options: ConnectionOptions
 
     /// Returns nil unless this user can read the sites of this machine's NGINX.
-    package init?(of name: String, nginxConf: String?, _ options: ConnectionOptions) throws {
+    ///
+    /// - Parameter name: nil for all sites that this server renews.
+    package init?(of name: String?, nginxConf: String?, _ options: ConnectionOptions) throws {
         guard let nginx = try nginxConf.map({ try LocalNginx(path: $0) }) ?? (try? LocalNginx.ifReadable()),
             let inventory = try? Inventory(nginx)
         else { return nil }
         self.nginx = nginx
         self.options = options
-        sites = ((try? inventory.sites(named: name)) ?? []).filter { $0.entry != nil }
+        let named = name.map { (try? inventory.sites(named: $0)) ?? [] }
+        sites = (named ?? inventory.sites.filter(\.isRenewedBySync)).filter { $0.entry != nil }
         model = inventory.sites.first(where: \.isRenewedBySync)
     }
 
@@ -34,7 +39,7 @@ package struct SelfRenewal {
     /// Whether a new site would be this server's to renew, because its group has no renewer.
     package func takesNewSites() throws -> Bool {
         guard sites.isEmpty, let model else { return false }
-        return try Observer(machine(nginx)).slot(of: model)?.renewers().isEmpty == true
+        return try Observer(machine(nginx)).slot(of: model)?.renewers().values.contains(where: \.usesACME) == false
     }
 
     /// Whether the command could delete the site in the KMS. A cloud stores none, and a web server only signs.
@@ -55,7 +60,7 @@ package struct SelfRenewal {
         }
     }
 
-    private func machine(_ nginx: LocalNginx) throws -> Machine {
+    func machine(_ nginx: LocalNginx) throws -> Machine {
         try Machine(nginx, MachineSettings(options.withoutOverrides))
     }
 
@@ -136,28 +141,27 @@ package struct SelfRenewal {
         }
         return try sites.flatMap { site in
             let observer = try Observer(machine(nginx))
+            var renewal = Renewal.Options()
+            renewal.newKey = newKey
+            let name = site.key ?? site.name
             if let newKey {
                 if try observer.slot(of: site)?.kms().existing(newKey) == nil {
-                    _ = try asAdministrator(of: site) {
-                        try generate(newKey, material(of: $0.key(site.key ?? "")), besides: site, $0)
+                    _ = try asAdministrator(of: site) { kms in
+                        let model = try kms.key(name)
+                        try kms.checkServesAllClients(model.objType)
+                        return try kms.generateSiteKey(named: newKey, like: model)
                     }
                 }
             } else if !observer.status(of: site, .full).observation.hasUncertifiedKey {
                 // Otherwise an interrupted run has generated the key.
-                _ = try asAdministrator(of: site) { try $0.rotate(key: site.key ?? site.name) }
+                renewal.newKey = try asAdministrator(of: site) { kms in
+                    let key = try kms.successor(ofKey: name) ?? kms.replace(key: name)
+                    return kms.remedies.offersRotation ? nil : kms.name(of: key)
+                }
             }
-            var renewal = Renewal.Options()
-            renewal.newKey = newKey
-            renewal.isForced = newKey == nil
+            renewal.isForced = renewal.newKey == nil
             return try sync(site, renewal)
         }
-    }
-
-    private func material(of key: Sobject) -> SobjectRequest {
-        var request = SobjectRequest()
-        (request.objType, request.ellipticCurve) = (key.objType, key.ellipticCurve)
-        request.keySize = key.objType == .rsa ? key.keySize : nil
-        return request
     }
 
     private func generate(
@@ -173,12 +177,19 @@ package struct SelfRenewal {
         return try kms.generate(request)
     }
 
+    func connect(for site: InstalledSite) throws -> any KeyManager {
+        try CommandAccess.connect(for: .local(.change, namesOnlyKey: false), site: site, renewer: nil, options)
+    }
+
     private func asAdministrator<Value>(of site: InstalledSite, _ body: (any KeyManager) throws -> Value) throws
         -> Value
     {
+        try Self.explainingDenial { try connect(for: site).closing(body) }
+    }
+
+    package static func explainingDenial<Value>(_ body: () throws -> Value) throws -> Value {
         do {
-            let need = Need.local(.change, namesOnlyKey: false)
-            return try CommandAccess.connect(for: need, site: site, renewer: nil, options).closing(body)
+            return try body()
         } catch var failure as CommandFailure where failure.cause == .denied {
             failure.remedy =
                 "A new key needs an administrator. Run `kmsctl login`, set the cluster's token, or add --api-key-file."
@@ -186,7 +197,7 @@ package struct SelfRenewal {
         }
     }
 
-    private func sync(_ site: InstalledSite, _ renewal: Renewal.Options) throws -> [SiteSync.Outcome] {
+    func sync(_ site: InstalledSite, _ renewal: Renewal.Options) throws -> [SiteSync.Outcome] {
         let machine = try machine(nginx)
         return try machine.whileLocked {
             var settings = SiteSync.Options()

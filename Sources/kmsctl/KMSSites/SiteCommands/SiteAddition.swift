@@ -25,6 +25,7 @@ package struct SiteAddition {
         /// Nil for the site's earlier one, or for the default.
         package var source: Source?
         package var acmeServer: String?
+        package var grant: SiteGrant.Options = .init()
 
         package init() {}
     }
@@ -56,20 +57,46 @@ package struct SiteAddition {
 
     private var first: String { options.names.first?.text ?? "" }
 
+    private var isForClient: Bool { options.grant.isForClient }
+
+    /// A client can have the name of a server.
+    private var defaultKey: String {
+        let name = HostName.keyName(for: first)
+        return isForClient && !name.hasSuffix("client") ? HostName.keyName(for: name.prefix(41) + "-client") : name
+    }
+
+    private func place() throws -> (existing: StoredSite?, group: String?) {
+        let chosenGroup = try options.group.flatMap { try groupID($0) }
+        let existing = try existingSite(in: chosenGroup)
+        return (existing, try existing?.groupID ?? chosenGroup ?? defaultGroup())
+    }
+
+    /// A CA in the KMS needs no `renewer setup`. Returns whether this machine has become the renewer.
+    package func setUpRenewer(state: String?) throws -> Bool {
+        guard let authority = options.grant.authority else { return false }
+        return try fleet.becomeRenewer(ofGroup: place().group, for: authority, state: state)
+    }
+
     package func run(_ wait: SiteWait) throws -> Result {
-        let chosenGroup: String? = try options.group.flatMap { try groupID($0) }
-        let existing: StoredSite? = try existingSite(in: chosenGroup)
-        let group: String? = try existing?.groupID ?? chosenGroup ?? defaultGroup()
-        let key: String = existing?.key ?? options.key ?? HostName.keyName(for: first)
+        let (existing, group) = try place()
+        let key = existing?.key ?? options.key ?? defaultKey
         try checkNames(key: key, group: group, isNew: existing == nil)
         try checkType(ofKey: key)
-        let record: SiteRecord = try record(for: existing, group: group)
+        var grant = try grant(of: existing, key: key, group: group)
+        let record = try record(for: existing, group: group, issuer: grant?.record)
         if record.renewal != .renewer { try fleet.kms().requireSigningLogin() }
         if let existing {
             noteKeptNames(of: existing)
             try rememberCA(of: existing)
         }
-        let isChanged: Bool = try existing.map { try update($0, to: record) } ?? create(key, group: group, record)
+        let siteKey = try existing == nil ? create(key, group: group) : fleet.kms().signingKey(key)
+        var isChanged = try grant?.save(for: siteKey) == true
+        if let existing {
+            if try update(existing, to: record) { isChanged = true }
+        } else {
+            try storePlaceholder(for: siteKey, name: key, record)
+            isChanged = true
+        }
         let site: StoredSite = StoredSite(
             key: key, groupID: group, chain: try ChainStore(file: nil).current(key, fleet.kms()), storedAt: nil)
         for twin in fleet.twins(of: site) where Set(twin.chain.siteNames) != Set(site.chain.siteNames) {
@@ -79,18 +106,25 @@ package struct SiteAddition {
                 "warning: the certificates of \"\(key)\" and \"\(twin.key)\" have different names. If one server block has both, run"
                     + " `kmsctl site add \(names.map(\.shellWord).joined(separator: " ")) --key \(behind.shellWord)`")
         }
+        func endGrant() throws {
+            if record.issuer == nil { try existing.flatMap(fleet.localRenewer)?.grantFile(ofKey: key).write(nil) }
+        }
         guard record.renewal == .renewer else {
-            let request: String? = site.chain.awaitsCertificate ? try fleet.signingRequest(for: site) : nil
+            try endGrant()
+            let request: String? = site.chain.awaitsCertificate ? try fleet.kms().signingRequest(for: site) : nil
             return Result(key: key, chain: site.chain, isChanged: isChanged, request: request)
         }
         let chain: CertificateChain
         do {
             chain = try wait.certificate(of: site, fleet, ordersIfDue: isChanged) {
-                !$0.isPlaceholder && !$0.awaitsFirstOrder && options.names.notCovered(by: $0.names).isEmpty
+                let isOutdated = grant.map { $0.changesCertificate } == true && $0.der == site.chain.der
+                guard !isOutdated, record.issuer == nil || record.isFromOwnCA($0) else { return false }
+                return !$0.isPlaceholder && !$0.awaitsFirstOrder && options.names.notCovered(by: $0.names).isEmpty
             }
         } catch let failure as CommandFailure where failure.code == .issuance {
-            throw try restoringCA(of: existing, after: failure)
+            throw try restoringCA(of: existing, grant, after: failure)
         }
+        try endGrant()
         if existing?.record?.renewal != .renewer, chain.der == site.chain.der, !fleet.options.json {
             let day = Timestamp(seconds: chain.renewalTime).rfc3339.prefix(10)
             Output.note(
@@ -100,6 +134,33 @@ package struct SiteAddition {
         return Result(
             key: key, chain: chain, isChanged: isChanged || chain.der != site.chain.der,
             isServedHere: fleet.syncThisMachine(for: site))
+    }
+
+    /// Returns nil unless the site is to have a CA in the KMS.
+    private func grant(of site: StoredSite?, key: String, group: String?) throws -> SiteGrant? {
+        let leavesCA = options.source != nil || options.acmeServer != nil || options.profile != nil
+        guard options.grant.authority != nil || (site?.record?.issuer != nil && !leavesCA) else {
+            guard options.grant.lifetime == nil, !isForClient else {
+                throw CommandFailure(.input, "--lifetime and --client need a CA in the KMS", remedy: "Add --issuer CA.")
+            }
+            return nil
+        }
+        if let site, site.record?.renewal == .server {
+            throw site.renewedByServer("A web server must not sign with a CA's key.")
+        }
+        guard let record = fleet.contents.renewer(ofGroup: group) else { throw Self.lackOfRenewer }
+        guard let renewer = fleet.localRenewer(ofGroup: group) else {
+            throw fleet.access.damage.first
+                ?? CommandFailure(
+                    .input, "only the group's renewer can be told what a CA certifies",
+                    remedy: "Run this command as root on \(record.host).")
+        }
+        if let site, isForClient, !site.isForClient, !site.chain.isOnlyForClients {
+            throw CommandFailure(
+                .refused, "\(site.title) has a server's certificate, which --client would replace",
+                remedy: "Choose another name with --key.")
+        }
+        return try SiteGrant(options.grant, names: options.names, key: key, of: site, renewer: renewer, fleet)
     }
 
     /// A renewer that has yet to see the certificate would take it for one of the new CA, and order nothing.
@@ -116,13 +177,19 @@ package struct SiteAddition {
     }
 
     /// A CA that has failed its first order must not get the site's renewals.
-    private func restoringCA(of site: StoredSite?, after failure: CommandFailure) throws -> CommandFailure {
-        guard let site, !site.chain.isPlaceholder, let old = site.record, let new = options.acmeServer,
-            new != old.acmeServer
-        else { return failure }
+    private func restoringCA(of site: StoredSite?, _ grant: SiteGrant?, after failure: CommandFailure) throws
+        -> CommandFailure
+    {
+        guard let site, !site.chain.isPlaceholder else { return failure }
+        let old = site.record ?? SiteRecord(.manual)
+        let hasOtherServer = site.record != nil && options.acmeServer != nil && options.acmeServer != old.acmeServer
+        guard hasOtherServer || grant != nil || old.issuer != nil else { return failure }
+        try grant?.undo()
         try fleet.kms().updateRecord(ofKey: site.key) { record, _ in
             record.acmeServer = old.acmeServer
             record.renewal = old.renewal
+            record.issuer = old.issuer
+            if grant != nil { record.wantedNames = old.wantedNames }
         }
         var failure: CommandFailure = failure
         failure.message += "; the site keeps its CA"
@@ -148,6 +215,9 @@ package struct SiteAddition {
         var found = fleet.contents.sites.filter { site in
             (group == nil || site.groupID == group) && (options.key.map { $0 == site.key } ?? site.isCalled(first))
         }
+        // Without --client, a client's site is meant only if no server has its name, and no CA is given.
+        let wantsServer = options.grant.authority != nil || options.source != nil || found.contains { !$0.isForClient }
+        if options.key == nil, isForClient || wantsServer { found.removeAll { $0.isForClient != isForClient } }
         if found.count > 1, let type = options.material?.objType {
             let same = try found.filter { try fleet.kms().key($0.key).objType == type }
             if !same.isEmpty { found = same }
@@ -163,7 +233,9 @@ package struct SiteAddition {
             throw CommandFailure(.input, "the key name \"\(key)\" is reserved", remedy: "Choose another with --key.")
         }
         let own: StoredSite? = fleet.contents.sites.first { $0.key == key }
-        for site in fleet.contents.sites where site.groupID == group && site.key != key {
+        let isClient = isForClient || own?.isForClient == true
+        for site in fleet.contents.sites where site.groupID == group && site.key != key && site.isForClient == isClient
+        {
             let isTaken: (String) -> Bool = { site.hasName($0) && (isNew || own?.hasName($0) != true) }
             guard let name = options.names.map(\.text).first(where: isTaken) else { continue }
             // NGINX serves an RSA and an EC certificate for the same names.
@@ -189,14 +261,13 @@ package struct SiteAddition {
 
     private func checkType(ofKey name: String) throws {
         guard let wanted = options.material, let key = try fleet.kms().existing(name) else { return }
-        let hasSize = wanted.keySize == nil || wanted.keySize == key.keySize
-        guard key.objType != wanted.objType || key.ellipticCurve != wanted.ellipticCurve || !hasSize else { return }
+        guard !key.hasType(of: wanted) else { return }
         var remedy = "Omit --key-type: a site keeps the size of its key."
         if key.state == .deleted {
             remedy = "Choose another name with --key, or erase that key: `kmsctl key delete --now \(name.shellWord)`."
         } else if key.objType != wanted.objType {
             remedy =
-                "To give the site a second key, add --key \(name.prefix(44))-\(wanted.objType == .rsa ? "rsa" : "ec")."
+                "To give the site a second key, add --key \(name.prefix(42))-\(wanted.objType?.rawValue.lowercased() ?? "2")."
         }
         throw CommandFailure(
             .refused, "the key \"\(name)\" exists, and has another type than --key-type", remedy: remedy)
@@ -208,8 +279,16 @@ package struct SiteAddition {
         Output.note("the site keeps \(name.text). \(site.advice(toDrop: name.text, fleet.renewedBy(site)))")
     }
 
-    private func record(for site: StoredSite?, group: String?) throws -> SiteRecord {
+    private func record(for site: StoredSite?, group: String?, issuer: SiteRecord.Issuer?) throws -> SiteRecord {
         var record: SiteRecord = site.map { $0.record ?? SiteRecord(.manual) } ?? SiteRecord(.renewer)
+        if let site, site.isForClient, issuer == nil, options.source != .csr {
+            throw CommandFailure(.refused, "ACME CAs certify no client, such as \(site.title)", remedy: "Use --issuer.")
+        }
+        record.issuer = issuer
+        if issuer != nil {
+            record.renewal = .renewer
+            return record
+        }
         // If a server added its renewal after the adoption, the stored record says manual. Its handover begins here.
         let isStoredAsManual = fleet.contents.sites.first { $0.key == site?.key }?.record?.renewal == .manual
         let isHandover = isStoredAsManual && (options.source == .http || options.source == .dns)
@@ -234,6 +313,10 @@ package struct SiteAddition {
             return record
         }
         guard let renewer = fleet.contents.renewer(ofGroup: group) else { throw Self.lackOfRenewer }
+        guard renewer.usesACME else { throw Renewer.lackOfACME(group: options.group) }
+        guard options.material?.objType != .mldsa || options.acmeServer != nil else {
+            throw CommandFailure(.input, "no public CA certifies an ML-DSA key for NGINX", remedy: "Add --issuer CA.")
+        }
         let kept: [AlternativeName] = site?.chain.issuedNames ?? []
         let hasWildcard: Bool = (kept + options.names).contains { $0.text.hasPrefix("*") }
         let hasAddress: Bool = options.names.contains { AlternativeName(address: $0.text) != nil }
@@ -242,6 +325,8 @@ package struct SiteAddition {
         guard needsDNS || !hasWildcard else {
             throw CommandFailure(.input, "a wildcard needs a DNS challenge", remedy: "Omit --challenge http.")
         }
+        // The web servers learn of an ACME account only from the KMS.
+        if try !needsDNS && fleet.kms().chainFolder != nil { throw Renewer.lackOfProvider(group: options.group) }
         if needsDNS, !renewer.usesDNS { throw Renewer.lackOfProvider(group: options.group) }
         if needsDNS != (record.needsDNS == true) { record.needsDNS = needsDNS }
         record.acmeServer = options.acmeServer ?? (site == nil ? renewer.acmeServer : record.acmeServer)
@@ -252,7 +337,7 @@ package struct SiteAddition {
         CommandFailure(
             .input, "the group has no renewer, so nothing would order the certificate",
             remedy:
-                "Run `kmsctl renewer setup --group GROUP --acme-email ADDRESS` first. For a CA without ACME, add --csr FILE."
+                "Run `kmsctl renewer setup --group GROUP --acme-email ADDRESS` first. For a CA without ACME, add --csr FILE, and for one in the KMS, --issuer CA."
                 + " A server that renews by itself has other steps: see self-renewal.md."
         )
     }
@@ -285,19 +370,24 @@ package struct SiteAddition {
         }
     }
 
-    private func create(_ name: String, group: String?, _ record: SiteRecord) throws -> Bool {
+    private func create(_ name: String, group: String?) throws -> Sobject {
         let kms: any KeyManager = try fleet.kms()
-        guard let certificateName = kms.certificateName(ofKey: name) else {
+        guard kms.hasChainStore else {
             throw CommandFailure(
                 .refused, "kmsctl stores no certificates in this KMS",
                 remedy: "Use `kmsctl key generate` and `kmsctl cert renew --chain-file`.")
         }
+        let certificateName = kms.certificateName(ofKey: name) ?? name
         if certificateName != name, try kms.existing(certificateName) != nil {
             throw CommandFailure(
                 .refused, "the object \"\(certificateName)\" already exists",
                 remedy: "Choose another name with --key, or run `kmsctl key delete \(certificateName.shellWord)`.")
         }
         if let old = try kms.existing(name) {
+            guard try kms.chain(ofKey: name)?.isAuthority != true else {
+                throw CommandFailure(
+                    .refused, "\"\(name)\" is the key of a CA", remedy: "Choose another name with --key.")
+            }
             guard old.groupID == group else {
                 throw CommandFailure(
                     .refused, "the key \"\(name)\" exists in another group", remedy: "Choose another name with --key.")
@@ -313,13 +403,13 @@ package struct SiteAddition {
                 request.objType = .ec
                 request.ellipticCurve = .nistP256
             }
+            try kms.checkServesAllClients(request.objType)
             request.name = name
             request.groupID = group
             request.keyOps = kms.siteKeyOperations
             _ = try kms.generate(request)
         }
-        try storePlaceholder(for: kms.signingKey(name), name: name, record)
-        return true
+        return try kms.signingKey(name)
     }
 
     private func storePlaceholder(for key: Sobject, name: String, _ record: SiteRecord) throws {

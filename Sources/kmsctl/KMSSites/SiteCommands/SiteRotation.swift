@@ -9,12 +9,47 @@ import KMSModel
 import KMSRenewal
 import KMSSupport
 
+/// Where a command finds a site: in a group of the KMS, or on a web server that renews by itself.
+package protocol RotationAccess {
+    /// Whether the credential has only the renewer's permissions.
+    var actsAsRenewer: Bool { get }
+
+    /// A session that may change the site's key.
+    func kms() throws -> any KeyManager
+
+    /// The site's renewer, if that is this machine. It fails if nothing could give the site a certificate.
+    func rotatingRenewer(of site: StoredSite) throws -> (any SiteRenewer)?
+
+    /// Returns the site's chain once it is for this key.
+    func certify(_ site: StoredSite, key: Sobject, _ wait: SiteWait) throws -> CertificateChain
+
+    /// Returns whether this machine serves the site's stored chain afterwards.
+    @discardableResult
+    func syncThisMachine(for site: StoredSite) -> Bool
+}
+
+extension FleetAccess: RotationAccess {
+    package func rotatingRenewer(of site: StoredSite) throws -> (any SiteRenewer)? {
+        if site.record?.renewal == .server { throw site.renewedByServer("Run this command as root on that server.") }
+        guard site.record?.renewal != .renewer || renewer(of: site) != nil else {
+            throw CommandFailure(
+                .input, "the group of \(site.title) has no renewer", remedy: "Run `kmsctl renewer setup` first.")
+        }
+        return localRenewer(of: site)
+    }
+
+    package func certify(_ site: StoredSite, key: Sobject, _ wait: SiteWait) throws -> CertificateChain {
+        try wait.certificate(of: site, self) { $0.isFor(key) }
+    }
+}
+
 /// `kmsctl site rotate`. It records the intent, and waits for the steps. If it is interrupted, the renewer takes them.
 package final class SiteRotation {
     /// The site's current chain.
     package private(set) var chain: CertificateChain
     private let site: StoredSite
-    private let fleet: FleetAccess
+    private let fleet: any RotationAccess
+    private let renewer: (any SiteRenewer)?
     private let wait: SiteWait
     private let run: RotationRun
     private var hasNewKey: Bool = false
@@ -22,31 +57,31 @@ package final class SiteRotation {
     /// How long a finished procedure is taken for the one that the command means, in seconds.
     private static var repeatWindow: Int64 { 86_400 }
 
-    package init(_ site: StoredSite, _ fleet: FleetAccess, _ wait: SiteWait) throws {
-        if site.record?.renewal == .server {
-            throw site.renewedByServer(
-                "Run this command there, or here `kmsctl key rotate \(site.key.shellWord)`; its next sync then orders the certificate."
-            )
-        }
+    package init(_ site: StoredSite, _ fleet: any RotationAccess, _ wait: SiteWait) throws {
+        let renewer = try fleet.rotatingRenewer(of: site)
         guard !site.chain.isPlaceholder else {
             throw CommandFailure(
                 .refused, "\(site.title) has no certificate yet", remedy: "Finish `kmsctl site add` first.")
         }
-        guard site.record?.renewal != .renewer || fleet.renewer(of: site) != nil else {
-            throw CommandFailure(
-                .input, "the group of \(site.title) has no renewer", remedy: "Run `kmsctl renewer setup` first.")
-        }
+
         self.site = site
         self.fleet = fleet
         self.wait = wait
-        let renewer = fleet.localRenewer(of: site)
+        self.renewer = renewer
         run = try RotationRun(
             site, for: wait.isForced ? .forcedCommand : .command, renewer: renewer,
             now: { renewer?.rules.now ?? Timestamp.now.seconds }, connect: fleet.kms)
         chain = site.chain
     }
 
-    package var isManual: Bool { site.record?.renewal != .renewer }
+    package var isManual: Bool { renewer == nil && site.record?.renewal != .renewer }
+    package var isRenewedHere: Bool { renewer != nil }
+    /// The site after a move to a key with another name.
+    package var key: String { chain.keyName ?? site.key }
+    /// Until when clients accept a stolen key's certificate from a CA that publishes no revocation list.
+    package var endOfUnrevocable: Int64? { run.facts.endOfUnrevocable }
+    /// What finishes the procedure if this command does not.
+    private var isFinishedByTimer: Bool { site.record?.renewal == .renewer }
     package var isReplaced: Bool { hasNewKey || chain.der != site.chain.der }
     package var isChanged: Bool { isReplaced || run.isChanged }
     /// The key versions that this run has revoked.
@@ -58,12 +93,12 @@ package final class SiteRotation {
 
     /// Returns the CSR if the site has a CA without ACME. The new version is the record of the intent.
     package func rotate() throws -> String? {
-        var key = try fleet.kms().key(site.key)
+        var key = try fleet.kms().successor(ofKey: site.key) ?? fleet.kms().key(site.key)
         if try !isUnused(key) {
-            key = try fleet.kms().rotate(key: site.key)
+            key = try fleet.kms().replace(key: site.key)
             hasNewKey = true
         }
-        guard !isManual else { return try fleet.signingRequest(for: site) }
+        guard !isManual else { return try fleet.kms().signingRequest(for: site) }
         try certify(key)
         do {
             if case .retire = try run.next(rereading: true) { _ = try run.advance() }
@@ -79,10 +114,10 @@ package final class SiteRotation {
         guard key.canSign, run.facts.stolenCount < run.facts.versions.count, try fleet.kms().hasGenerated(key) else {
             return false
         }
-        return try !fleet.kms().chains(ofKey: site.key).contains { $0.isFor(key) }
+        return try !ChainStore(file: nil).history(site.key, fleet.kms()).contains { $0.isFor(key) }
     }
 
-    private func certify(_ key: Sobject) throws { chain = try wait.certificate(of: site, fleet) { $0.isFor(key) } }
+    private func certify(_ key: Sobject) throws { chain = try fleet.certify(site, key: key, wait) }
 
     // MARK: A stolen key
 
@@ -115,7 +150,7 @@ package final class SiteRotation {
         try whileStolenKeySigns {
             try noteCopies()
             guard case .certify = try advance(), let newest = run.facts.versions.last else { return nil }
-            guard !isManual else { return try fleet.signingRequest(for: site) }
+            guard !isManual else { return try fleet.kms().signingRequest(for: site) }
             try certify(newest.key)
             return nil
         }
@@ -131,7 +166,8 @@ package final class SiteRotation {
             return try step()
         } catch var failure as CommandFailure where [.unreachable, .unauthenticated].contains(failure.code) {
             let rest =
-                isManual ? "Repeat this command." : "The renewer continues, and so does a repeat of this command."
+                isFinishedByTimer
+                ? "The renewer continues, and so does a repeat of this command." : "Repeat this command."
             failure.remedy = [failure.remedy, "The stolen key may still sign.", rest].compactMap(\.self).joined(
                 separator: " ")
             throw failure
@@ -140,9 +176,16 @@ package final class SiteRotation {
 
     private func finishTheft(after wait: SiteWait) throws {
         if run.facts.stolen.contains(where: { !$0.key.isRevoked }) { fleet.syncThisMachine(for: site) }
+        // A CA's refusal to revoke an old certificate is no reason for a lasting alarm.
+        defer {
+            if run.facts.isTheftSettled, let theft = run.facts.site.record?.compromise {
+                try? renewer?.state(ofKey: site.key).markReplaced(stolenKey: theft.publicKey)
+            }
+        }
         try awaitRevocation(wait)
         chain = run.facts.site.chain
         try refuseHiddenVersions()
+
         guard run.facts.revocations == nil, let first = run.facts.stolenCertificates.first else { return }
         for other in run.facts.stolenCertificates.dropFirst() { Output.note(lackOfAccount(for: other).sentence) }
         var failure = lackOfAccount(for: first)
@@ -186,9 +229,9 @@ package final class SiteRotation {
     private func unfinished(_ need: RotationNeed, late: String?) -> CommandFailure {
         let start = "the new certificate is stored, but nothing was revoked yet"
         let rest =
-            isManual
-            ? "Then repeat this command."
-            : "The renewer then revokes the old key, and so does a repeat of this command."
+            isFinishedByTimer
+            ? "The renewer then revokes the old key, and so does a repeat of this command."
+            : "Then repeat this command."
         switch need {
         case .awaitServers(let holdouts):
             return CommandFailure(
@@ -213,6 +256,7 @@ package final class SiteRotation {
     }
 
     private func noteCopies() throws {
+        guard try fleet.kms().storesChains else { return }
         let plans = try fleet.kms().plans(for: .revoke(isCompromised: true), keys: [site.key], allVersions: true)
         let copies = plans.flatMap(\.remaining).filter { $0.relation != .unknown }
         guard !copies.isEmpty else { return }

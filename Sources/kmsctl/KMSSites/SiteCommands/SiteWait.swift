@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
+import FortanixAPI
 import Glibc
 import KMSAdmin
 import KMSChains
@@ -101,7 +102,9 @@ package struct SiteWait {
         options.allowsDowngrade = allowsDowngrade
         options.names = chain.siteNames.map { .init(text: $0) }
         // After a rollback, a key that has had a certificate is not due.
-        options.isForced = try (isForced || chain.notes.isRestored == true) && !isDone(fleet.chain(of: site))
+        let isImmediate = isForced || chain.notes.isRestored == true || chain.notes.site?.issuer != nil
+        options.isForced = try isImmediate && !isDone(fleet.chain(of: site))
+        options.newKey = try fleet.kms().successor(ofKey: site.key)?.name
         defer { try? RenewerRun.reportRecords(of: renewer) }
         let renewal = try Renewal(renewer.job(forKey: site.key, fleet.chain(of: site)), options)
         _ = try renewal.run()

@@ -40,10 +40,14 @@ package struct FleetSurvey {
         inventory.keys = subjects.map {
             .init(name: $0.key, groupID: $0.groupID ?? "", stored: Self.expected($0, keys))
         }
+        inventory.keys += (names.isEmpty ? contents.authorities : []).map {
+            .init(name: $0.key, groupID: $0.groupID ?? "", stored: .readable(.init($0.chain, storedAt: 0)))
+        }
         let renewed = subjects.map(\.groupID).unique.filter { contents.renewer(ofGroup: $0) != nil }
         let now = Timestamp.now.seconds
+        let served = subjects.filter { $0.stored?.isOnlyForClients != true }
         let answers = servers.map(\.address).unique.map { address in
-            (address, subjects.map { Self.entry($0, at: address, keys, now: now) }, outages[address])
+            (address, served.map { Self.entry($0, at: address, keys, now: now) }, outages[address])
         }
         result = ProbedFleet(inventory, renewedGroups: Set(renewed.map { $0 ?? "" }), servers: answers, at: now)
     }

@@ -117,7 +117,8 @@ package struct MachineHealth {
                 let table = try self.table(ofGroup: nil, kms)
                 views.direct += try thefts(in: table, kms)
                 if isAdministrator, let client = kms as? AdminClient {
-                    views.direct += client.accessFindings(of: table.sites)
+                    views.direct +=
+                        client.accessFindings(of: table.sites) + client.accessFindings(of: table.authorities ?? [])
                 }
                 return (table, try kms.backupFindings())
             }
@@ -161,6 +162,7 @@ package struct MachineHealth {
     ///
     /// - Parameter runCommand: the job of the table's renewer, if that is this machine.
     private mutating func add(_ table: FleetTable, runCommand: String?) {
+        views.direct += FleetRules.findings(of: table.authorities ?? [], at: now)
         let ownKeys = Set(web?.statuses.compactMap(\.site.key) ?? [])
         renewedKeys.formUnion(table.sites.filter { $0.renewal == SiteRecord.Renewal.renewer.rawValue }.map(\.key))
         let sites = table.sites.filter { site in

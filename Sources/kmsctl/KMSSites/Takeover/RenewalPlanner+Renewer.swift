@@ -78,6 +78,9 @@ extension RenewalPlanner {
 
     /// The sentences for the plan.
     func details(of record: SiteRecord, _ group: CertificateGroup, at renewer: RenewerRecord) -> [String] {
+        if let issuer = record.issuer {
+            return ["The renewer on \(renewer.host) renews it with the CA \(issuer.name)."]
+        }
         let challenge = record.usesHTTPChallenge ? "HTTP" : "DNS"
         let renewal =
             "The renewer on \(renewer.host) renews \(group.chain.names.text) at \(record.acmeServer ?? renewer.acmeServer), with \(challenge) challenges and its own ACME account."

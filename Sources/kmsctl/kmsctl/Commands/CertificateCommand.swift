@@ -68,6 +68,11 @@ struct CertificateCommand: ParsableCommand {
             let (view, isChanged) = try options.withKeyManager(.change) { kms -> (KeyView, Bool) in
                 try checkName(for: new, kms)
                 try checkKey(of: new, kms)
+                if new.isAuthority, kms.hasPagedInventory,
+                    let key = try kms.inventory().first(where: new.isFor)
+                {
+                    try kms.refuseServers(besideAuthority: key.originalName, inGroup: key.groupID)
+                }
                 guard let objectName = kms.certificateName(ofKey: name), objectName != name,
                     let key = try kms.existing(name), key.isPrivateKey, key.name == name
                 else { return try storeObject(new, labeledLike: nil, subject, kms) }
@@ -242,6 +247,9 @@ struct CertificateCommand: ParsableCommand {
         }
 
         private func admitted(_ new: CertificateChain, replacing old: CertificateChain?) throws -> CertificateChain {
+            guard old?.listsAsRevoked(new) != true || downgrade.allowDowngrade else {
+                throw CommandFailure(.refused, "the certificate in \(file) is revoked", remedy: "Request a new one.")
+            }
             let missing = old?.isPlaceholder == true ? old?.names.notCovered(by: new.names) ?? [] : []
             guard missing.isEmpty || downgrade.allowDowngrade else {
                 throw CommandFailure(
@@ -250,7 +258,8 @@ struct CertificateCommand: ParsableCommand {
                         "Use a certificate with all of the site's names. If the change is intended, add --allow-downgrade."
                 )
             }
-            return try CertificateRules().admit(new, replacing: old, allowsDowngrade: downgrade.allowDowngrade)
+            return try CertificateRules().forClient(old?.notes.site?.isForClient == true).admit(
+                new, replacing: old, allowsDowngrade: downgrade.allowDowngrade)
         }
 
         /// The site's servers would keep their certificate, while all other readers of the KMS would get the file's.

@@ -56,9 +56,17 @@ struct CertificateRevoke: ParsableCommand {
             throw subject.lackOfJob
         }
         // --state selects another account.
-        job.acme.stateDirectory = subject.stateDirectory
+        job.acme?.stateDirectory = subject.stateDirectory
         let (chain, current, newKey) = try subject.withKMS(.read) {
             (try choice.chain(of: subject, $0), try subject.source.read(name, $0), $0.remedies.newKey(for: name))
+        }
+        if case .own(let issuer) = job.source, current?.notes.site?.isFromOwnCA(chain) == true {
+            throw issuer.lackOfRevocation
+        }
+        if job.acme == nil, let renewer = subject.renewer {
+            var earlier = chain
+            earlier.notes.site = current?.notes.site
+            job = try renewer.job(forKey: name, earlier, orders: false)
         }
         let isCurrent = chain.leaf.der == current?.leaf.der
         let state = try subject.revocations
@@ -86,17 +94,39 @@ struct CertificateRevoke: ParsableCommand {
                 try own.markRevoked(chain)
             }
         }
+        try record(chain, of: subject, job.state)
         if reason == .keyCompromise, chain.publicKeyInfo == current?.publicKeyInfo {
-            let step: String =
-                !subject.isRenewedByLocalRenewer
-                ? "\(newKey), and renew"
-                : "run `kmsctl site rotate \(name.shellWord) --compromised`"
+            let isSite = subject.isRenewedByLocalRenewer || subject.site?.isRenewedBySync == true
+            let step = isSite ? "run `kmsctl site rotate \(name.shellWord) --compromised`" : "\(newKey), and renew"
             Output.note("the compromised key is still in use: \(step)")
         } else if isCurrent {
             Output.note("the servers still use it: run `kmsctl cert renew \(subject.selector)` now")
         }
         try Output.show(CertificateView(chain, key: name, event: "revoked"), changed: isChanged, asJSON: options.json) {
             Output.printable("\(name): serial \(chain.serial) is revoked")
+        }
+    }
+
+    /// Stores the revocation with the current chain, so that no machine returns to the certificate.
+    private func record(_ revoked: CertificateChain, of subject: CertificateSubject, _ state: RenewalState) throws {
+        guard subject.source.chainFile == subject.store.chainFile, !subject.store.isRemote else { return }
+        do {
+            try state.whileLocked {
+                try subject.withKMS(.change) { kms in
+                    kms.forgetResponses()
+                    guard var current = try subject.store.read(subject.key, kms), !current.listsAsRevoked(revoked)
+                    else { return }
+                    current.listAsRevoked(revoked)
+                    let name = current.keyName ?? subject.key
+                    let key = try kms.version(ofKey: name, for: current) ?? kms.key(name)
+                    try subject.store.write(current, name: name, key: key, kms)
+                }
+            }
+        } catch var failure as CommandFailure {
+            failure.message =
+                "serial \(revoked.serial) is revoked, but other machines do not know that: \(failure.message)"
+            failure.remedy = "Repeat this command, with a credential that can store the chain."
+            throw failure
         }
     }
 }

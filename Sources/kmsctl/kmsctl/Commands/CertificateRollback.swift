@@ -24,12 +24,13 @@ struct CertificateRollback: ParsableCommand {
         let name = subject.key
         let store = subject.store
         if store.isRemote { try store.checkWritable() }
-        let rules = try CertificateRules()
+
         let (chain, isChanged) = try subject.withKMS(.change) { kms in
             let (old, current) = (
                 try choice.chain(of: subject, kms, defaultsToPrevious: true), try store.read(name, kms)
             )
             guard old.der != current?.der else { return (old, false) }
+            let rules = try CertificateRules().forClient(current?.isOnlyForClients == true)
             func refusal(_ reason: String, or alternative: String = "run `kmsctl cert renew --force`") -> CommandFailure
             {
                 CommandFailure(
@@ -40,7 +41,7 @@ struct CertificateRollback: ParsableCommand {
                 throw refusal(flaw.message)
             }
             if old.isPlaceholder { throw refusal("it is a placeholder, which no client accepts") }
-            if try subject.isRevoked(old) { throw refusal("it is revoked") }
+            if try subject.isRevoked(old) || current?.listsAsRevoked(old) == true { throw refusal("it is revoked") }
             if let theft = current?.notes.site?.compromise,
                 try kms.digests(ofKey: name, through: theft.publicKey).contains(old.publicKeyDigest)
             {
@@ -62,7 +63,7 @@ struct CertificateRollback: ParsableCommand {
             (chain.notes.isRestored, chain.notes.predecessor) = (true, old.notes.predecessor)
             var warning: String?
             if let current, key.origin == .external, !current.isFor(key) {
-                let canUndo: Bool = try !subject.isRevoked(current)
+                let canUndo: Bool = try !subject.isRevoked(current) && !current.listsAsRevoked(current)
                 warning =
                     "warning: the site returns to an imported key, and another program may have revoked its certificate."
                     + (canUndo ? " To undo that, repeat this command with --serial \(current.serial)" : "")

@@ -83,6 +83,9 @@ struct KeyImport: ParsableCommand {
             return try Output.show(view, changed: false, asJSON: options.json) { view.text }
         }
         let request = try client.request(material, group: object.group)
+        if let own = key.certificate, try CertificateChain(own, candidates: []).isAuthority {
+            try client.refuseServers(besideAuthority: name, inGroup: request.groupID)
+        }
         if key.isPrivate || request.objType?.category == .secretKey {
             try object.refuseDuplicateID(of: request, publicKey: key.publicKeyInfo, in: client)
         }

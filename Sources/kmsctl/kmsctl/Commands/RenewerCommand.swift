@@ -50,8 +50,13 @@ struct RenewerCommand: ParsableCommand {
 
         @Option(help: ArgumentHelp("Group of the web servers.", valueName: "name"), transform: ObjectName.parse)
         var group: String
-        @Option(help: ArgumentHelp("Contact of the ACME account. Required the first time.", valueName: "address"))
+        @Option(
+            help: ArgumentHelp(
+                "Contact of the ACME account. Required the first time, unless you add --no-acme.", valueName: "address")
+        )
         var acmeEmail: String?
+        @Flag(help: "Set it up without ACME and lego, only for sites with a CA in the KMS.")
+        var noAcme: Bool = false
         @Option(help: ArgumentHelp("ACME directory for new sites. Default: Let's Encrypt.", valueName: "url"))
         var acmeServer: String?
         @Option(
@@ -103,6 +108,7 @@ struct RenewerCommand: ParsableCommand {
                 throw ValidationError("Omit lego's --http and --tls options: the web servers answer HTTP challenges.")
             }
             if !site.isEmpty, importedKeys == nil { throw ValidationError("--site needs --imported-keys.") }
+            if noAcme, acmeEmail != nil { throw ValidationError("--no-acme takes no --acme-email.") }
             if httpPort == 0 { throw ValidationError("--http-port must be from 1 to 65535.") }
         }
 
@@ -112,6 +118,7 @@ struct RenewerCommand: ParsableCommand {
             }
             var settings: RenewerSetup.Options = RenewerSetup.Options()
             settings.email = acmeEmail
+            settings.omitsACME = noAcme
             settings.acmeServer = acmeServer
             settings.httpPort = httpPort
             settings.syncWait = syncWait?.seconds
@@ -130,7 +137,10 @@ struct RenewerCommand: ParsableCommand {
                 group: done.settings.group, app: done.app, thumbprint: done.settings.account,
                 acme_server: done.settings.acmeServer, group_created: done.hasNewGroup)
             try Output.show(result, changed: done.isChanged, asJSON: options.json) {
-                lines(for: done, handover: handover(inGroup: done.settings.groupID, kms)).printableText
+                lines(
+                    for: done,
+                    handover: done.settings.email == nil ? nil : handover(inGroup: done.settings.groupID, kms)
+                ).printableText
             }
         }
 
@@ -150,8 +160,8 @@ struct RenewerCommand: ParsableCommand {
             }
             let others: String = done.otherGroups.isEmpty ? "" : " Other groups: \(Output.firstFew(done.otherGroups))."
             var lines: [String] = done.hasNewGroup ? ["Created the group \(group).\(others)"] : []
-            lines.append(
-                "This machine renews the sites of the group \(group). New ones use \(done.settings.acmeServer).")
+            let source = done.settings.email == nil ? "need --issuer" : "use \(done.settings.acmeServer)"
+            lines.append("This machine renews the sites of the group \(group). New ones \(source).")
             lines.append(
                 noTimer
                     ? "Run `\(RenewerTimer.command(state: directory.state))` every five minutes."

@@ -11,7 +11,7 @@ import KMSSites
 struct ServiceCommand: ParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
-            commandName: "service", abstract: "Let other TLS servers on this machine follow a site.",
+            commandName: "service", abstract: "Let other TLS servers and clients on this machine follow a site.",
             subcommands: [Add.self, List.self, Pause.self, Resume.self, Remove.self])
     }
 
@@ -32,7 +32,7 @@ struct ServiceCommand: ParsableCommand {
         @Argument(
             help: """
                 \(ServiceProgram.all.map(\.name).joined(separator: ", ")), or your name for another program. That needs \
-                --address, --user, and --unit or --reload-command.
+                --address, --user, and --unit or --reload-command. A site from `site add --client` needs only --user.
                 """)
         var program: String
         @Option(help: ArgumentHelp("Server name of the site, or the name of its key.", valueName: "name"))
@@ -133,7 +133,7 @@ struct ServiceCommand: ParsableCommand {
         /// `service add` prints all of them.
         private static func addresses(of service: Service) -> String {
             let others = service.addresses.count - 1
-            return service.probe.address.text + (others > 0 ? " and \(others) more" : "")
+            return (service.probe?.address.text ?? "(client)") + (others > 0 ? " and \(others) more" : "")
         }
     }
 

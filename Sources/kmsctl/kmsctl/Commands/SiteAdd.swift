@@ -6,8 +6,10 @@ import KMSAdmin
 import KMSChains
 import KMSFleet
 import KMSModel
+import KMSRenewal
 import KMSServing
 import KMSSites
+import KMSSupport
 import OpenSSLCrypto
 
 struct SiteAdd: ParsableCommand {
@@ -19,31 +21,14 @@ struct SiteAdd: ParsableCommand {
                 If the first name belongs to a site, the others are added to it. For example:
 
                   kmsctl site add shop.example.com www.shop.example.com
+
+                With a CA from `kmsctl ca create`, run it on the renewer. If the group has none, this machine becomes it:
+
+                  kmsctl site add db.internal --issuer internal
                 """)
     }
 
     enum Challenge: String, WordArgument { case http, dns }
-
-    enum KeyType: String, WordArgument {
-        case p256 = "P-256"
-        case p384 = "P-384"
-        case rsa2048 = "RSA-2048"
-        case rsa3072 = "RSA-3072"
-        case rsa4096 = "RSA-4096"
-
-        var material: SobjectRequest {
-            var request: SobjectRequest = SobjectRequest()
-            request.objType = self == .p256 || self == .p384 ? .ec : .rsa
-            switch self {
-            case .p256: request.ellipticCurve = .nistP256
-            case .p384: request.ellipticCurve = .nistP384
-            case .rsa2048: request.keySize = 2_048
-            case .rsa3072: request.keySize = 3_072
-            case .rsa4096: request.keySize = 4_096
-            }
-            return request
-        }
-    }
 
     @Argument(help: ArgumentHelp("DNS names, wildcards or IP addresses.", valueName: "name"), transform: Self.parse)
     var names: [AlternativeName]
@@ -57,13 +42,19 @@ struct SiteAdd: ParsableCommand {
         help: ArgumentHelp(
             "Type of the key. Default: P-256. With --key, a site gets a second key of another type.", valueName: "type")
     )
-    var keyType: KeyType?
+    var keyType: TLSKeyType?
     @Option(help: "ACME challenge. Default: dns for a wildcard or if the renewer has a DNS provider, and else http.")
     var challenge: Challenge?
     @Option(help: ArgumentHelp("ACME directory of this site. Default: the renewer's.", valueName: "url"))
     var acmeServer: String?
     @Option(help: ArgumentHelp("ACME profile of its next certificates. An empty name removes it.", valueName: "name"))
     var profile: String?
+    @Option(help: ArgumentHelp("Issue with this CA in the KMS, instead of by ACME.", valueName: "ca"))
+    var issuer: String?
+    @Option(help: ArgumentHelp("With such a CA: the lifetime of each certificate. Default: 7d.", valueName: "duration"))
+    var lifetime: DurationOption?
+    @Flag(help: "With such a CA: certify a TLS client, instead of a server. The first name is its common name.")
+    var client: Bool = false
     @OptionGroup var downgrade: DowngradeOption
     @OptionGroup var order: SiteOrderOptions
     @OptionGroup var nginx: NginxOption
@@ -88,6 +79,19 @@ struct SiteAdd: ParsableCommand {
         if order.csr != nil, challenge != nil || acmeServer != nil || profile != nil {
             throw ValidationError("--csr is for a CA without ACME, so omit --challenge, --profile and --acme-server.")
         }
+        if issuer != nil, order.csr != nil || challenge != nil || acmeServer != nil || profile != nil {
+            throw ValidationError("With --issuer, omit --csr, --challenge, --profile and --acme-server.")
+        }
+        if let seconds = lifetime?.seconds {
+            guard Grant.lifetimes.contains(seconds) else {
+                throw ValidationError("--lifetime must be from 1m to 824d.")
+            }
+            guard seconds >= Grant.minTimedLifetime || order.force else {
+                throw ValidationError(
+                    "The timers run every five minutes, so --lifetime must be at least 3h. If you have made them faster, add --force."
+                )
+            }
+        }
         if let key, HostName.keyName(for: key) != key {
             throw ValidationError("--key takes up to 48 lowercase letters, digits and single hyphens, as in shop-2.")
         }
@@ -96,7 +100,7 @@ struct SiteAdd: ParsableCommand {
     func run() throws {
         // These options are a renewer's, and can hand a site over to it.
         let isForRenewer = group != nil || order.csr != nil || challenge != nil || acmeServer != nil || profile != nil
-        guard !isForRenewer, let first = names.first?.text,
+        guard !isForRenewer, issuer == nil, lifetime == nil, !client, let first = names.first?.text,
             let own = try SelfRenewal(of: key ?? first, nginxConf: nginx.nginxConf, options)
         else { return try FleetAccess.changing(add) }
         if own.renewsSite {
@@ -125,16 +129,41 @@ struct SiteAdd: ParsableCommand {
         settings.names = names.unique
         settings.group = group
         settings.key = key
-        settings.material = keyType?.material
+        settings.material = try keyType?.material
         settings.profile = profile
         settings.source = order.csr == nil ? challenge.map { $0 == .dns ? .dns : .http } : .csr
         settings.acmeServer = acmeServer
-        let fleet = try FleetAccess(
-            for: .change, options, state: order.directory.state, site: key ?? names.first?.text ?? "", group: group)
+        settings.grant.authority = issuer
+        settings.grant.lifetime = lifetime?.seconds
+        settings.grant.isForClient = client
+        func access() throws -> FleetAccess {
+            try FleetAccess(
+                for: .change, options, state: order.directory.state, site: key ?? names.first?.text ?? "", group: group)
+        }
+        var fleet = try access()
+        if try SiteAddition(settings, fleet).setUpRenewer(state: order.directory.state) { fleet = try access() }
         var wait: SiteWait = order.siteWait
         wait.allowsDowngrade = downgrade.allowDowngrade
         let done: SiteAddition.Result = try SiteAddition(settings, fleet).run(wait)
+        if let chains = try fleet.kms().chainFolder?.path, done.isChanged {
+            Output.note("this KMS stores no certificates. Publish \(chains) for the servers: see self-renewal.md")
+        }
         try show(done, file: "/etc/nginx/kms/\(done.key).pem")
+    }
+
+    private static func usage(of done: SiteAddition.Result, file: String) -> [String] {
+        let sync = "The next sync on each server writes that file and reloads NGINX. `kmsctl nginx sync` does it now."
+        guard done.chain.isOnlyForClients else {
+            return [
+                "Use these lines in its server block:", "  ssl_certificate     \(file);",
+                "  ssl_certificate_key \(file);", sync,
+            ]
+        }
+        return [
+            "For NGINX's upstream connections, use these lines:", "  proxy_ssl_certificate     \(file);",
+            "  proxy_ssl_certificate_key \(file);", sync,
+            "For another client, run this on its machine: kmsctl service add NAME --site \(done.key.shellWord) --user USER",
+        ]
     }
 
     private func show(_ done: SiteAddition.Result, file: String) throws {
@@ -143,11 +172,7 @@ struct SiteAdd: ParsableCommand {
         var lines: [String] =
             try done.request.map { try order.write($0, forKey: done.key) }
             ?? ["\(done.chain.names.text) \(state) a certificate: \(done.chain.summary)."]
-        let setup = [
-            "Use these lines in its server block:", "  ssl_certificate     \(file);", "  ssl_certificate_key \(file);",
-            "The next sync on each server writes that file and reloads NGINX. `kmsctl nginx sync` does it now.",
-        ]
-        lines += done.isServedHere ? [LocalSync.summary(isServedHere: true)] : setup
+        lines += done.isServedHere ? [LocalSync.summary(isServedHere: true)] : Self.usage(of: done, file: file)
         let result: Result = Result(
             key: done.key, names: done.chain.siteNames, file: file, serial: chain?.serial,
             not_after: chain.map { Timestamp(seconds: $0.expiry).rfc3339 }, csr: done.request == nil ? nil : order.csr)

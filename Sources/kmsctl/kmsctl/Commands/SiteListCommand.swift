@@ -103,7 +103,7 @@ struct SiteListCommand: ParsableCommand {
             guard !names.isEmpty else { return (table.sites.map { Row($0, servings: nil) }, table.servers, true) }
             return (try chosen(table.sites).map { Row($0, servings: try kms.servings(ofKey: $0.key)) }, [], true)
         }
-        guard kms.storesChains || (!names.isEmpty && !connect.isEmpty) else {
+        guard kms.hasChainStore || (!names.isEmpty && !connect.isEmpty) else {
             throw CommandFailure(
                 .input, "kmsctl stores no certificates in this KMS, so it knows no sites",
                 remedy: "Specify server names and servers: kmsctl site list NAME --connect HOST.")

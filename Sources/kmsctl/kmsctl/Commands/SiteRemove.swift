@@ -108,6 +108,7 @@ struct SiteRemove: ParsableCommand {
             if let failure = done.failed.first?.failure { throw failure }
             result.objects += done.changed.map(\.target.id)
         }
+        if let file = try kms.chainFolder?.file(ofKey: key) { _ = try PrivateFile.remove(file) }
         if let site { fleet.syncThisMachine(for: site) }
         for twin in site.map(fleet.twins) ?? [] {
             Output.note(

@@ -7,6 +7,7 @@ import KMSClient
 import KMSFleet
 import KMSModel
 import KMSRenewal
+import KMSServing
 import KMSSites
 import KMSSupport
 import OpenSSLCrypto
@@ -34,7 +35,10 @@ struct SiteRotate: ParsableCommand {
     var name: String?
     @Option(help: ArgumentHelp("Group of the site, if the KMS has several.", valueName: "name"))
     var group: String?
-    @Flag(help: "Rotate every site of --group. One that fails does not hold up the others.")
+    @Flag(
+        help:
+            "Rotate every site of --group, or else of this self-renewing server. One that fails does not hold up the others."
+    )
     var all: Bool = false
     @Flag(help: "Also revoke the old keys and certificates.")
     var compromised: Bool = false
@@ -63,6 +67,7 @@ struct SiteRotate: ParsableCommand {
 
     private struct Job {
         let site: StoredSite
+        let access: any RotationAccess
         let rotation: SiteRotation
         /// Whether it continues a recorded theft.
         let resumes: Bool
@@ -72,33 +77,50 @@ struct SiteRotate: ParsableCommand {
 
     func validate() throws {
         guard all == (name == nil) else { throw ValidationError("Specify either a site or --all.") }
-        if all, group == nil || order.csr != nil { throw ValidationError("--all needs --group, and takes no --csr.") }
+        if all, order.csr != nil { throw ValidationError("--all takes no --csr.") }
         if key != nil, all || compromised { throw ValidationError("--key takes neither --all nor --compromised.") }
         if again, !compromised { throw ValidationError("--again needs --compromised.") }
         if compromised, !yes { try Confirmation(verb: "revoke").requireTerminal() }
     }
 
     func run() throws {
-        let own = try name.flatMap { try SelfRenewal(of: $0, nginxConf: nginx.nginxConf, options) }
+        let own = all && group != nil ? nil : try SelfRenewal(of: name, nginxConf: nginx.nginxConf, options)
         guard let own, own.renewsSite || key != nil else {
             guard key == nil else { throw ValidationError("Run the command with --key as root on the web server.") }
-            return try FleetAccess.changing(rotate)
+            guard !all || group != nil else { throw ValidationError("--all needs --group.") }
+            return try FleetAccess.changing(rotateInGroup)
         }
-        guard !compromised, order.csr == nil else {
-            throw CommandFailure(
-                .input, "--compromised and --csr need a renewer, and this server renews by itself; nothing was changed",
-                remedy: "For a stolen key, follow \"With self-renewal\" in emergencies.md.")
+        guard order.csr == nil else {
+            throw CommandFailure(.input, "this server orders the site's certificates", remedy: "Omit --csr.")
         }
-        try SyncReport.finish(own.rotate(to: key), asJSON: options.json)
+        guard compromised else { return try SyncReport.finish(own.rotate(to: key), asJSON: options.json) }
+        var batch = SiteBatch(namesSites: all || own.sites.count > 1)
+        let jobs = batch.map(own.sites, \.title) { site in
+            let access = try SelfRenewedSite(site, of: own)
+            return try plan(access.stored(), access)
+        }
+        try SelfRenewal.explainingDenial { try rotate(jobs, &batch) {} }
     }
 
-    private func rotate() throws {
+    private func rotateInGroup() throws {
         try order.checkPlace()
         let fleet = try SiteArgument.fleet(
             for: .change, site: name, group: group, options, state: order.directory.state)
         var batch = SiteBatch(namesSites: all)
-        var jobs = batch.map(try sites(of: fleet), \.title) { try plan($0, fleet) }
+        let jobs = batch.map(try sites(of: fleet), \.title) { site in
+            let job = try plan(site, fleet)
+            try checkPlace(of: job, fleet)
+            return job
+        }
         if all { for (key, failure) in fleet.contents.damaged { batch.add(failure, of: key) } }
+        try rotate(jobs, &batch) {
+            // Other machines learn from the renewer's report whether a stolen key is left.
+            try? jobs.lazy.compactMap { fleet.localRenewer(of: $0.site) }.first.map(RenewerRun.reportRecords)
+        }
+    }
+
+    private func rotate(_ planned: [Job], _ batch: inout SiteBatch, afterRevocation: () -> Void) throws {
+        var jobs = planned
         if compromised, !yes, !jobs.isEmpty {
             let verb = jobs.allSatisfy(\.resumes) ? "Continue to replace" : "Replace"
             try Confirmation(verb: "revoke").ask(
@@ -106,7 +128,9 @@ struct SiteRotate: ParsableCommand {
             )
         }
         if compromised {
-            jobs = replaceStolenKeys(jobs, fleet, &batch)
+            jobs = replaceStolenKeys(jobs, &batch)
+            afterRevocation()
+            if let job = planned.first { try? noteRemainingKeys(of: job.site, job.access.kms()) }
         } else {
             jobs = batch.map(jobs, \.site.title) { job in
                 var job = job
@@ -114,7 +138,7 @@ struct SiteRotate: ParsableCommand {
                 return job
             }
         }
-        if !jobs.isEmpty { try show(jobs, fleet) }
+        if !jobs.isEmpty { try show(jobs) }
         try batch.finish(asJSON: options.json)
     }
 
@@ -125,15 +149,15 @@ struct SiteRotate: ParsableCommand {
         throw CommandFailure(.notFound, "the group \"\(group ?? "")\" has no site", remedy: "See `kmsctl site list`.")
     }
 
-    private func plan(_ site: StoredSite, _ fleet: FleetAccess) throws -> Job {
+    private func plan(_ site: StoredSite, _ fleet: any RotationAccess) throws -> Job {
         let rotation = try SiteRotation(site, fleet, order.siteWait)
         let resumes = compromised && !again && rotation.meansRecordedTheft
         try check(site, rotation, fleet, resumes: resumes)
-        return Job(site: site, rotation: rotation, resumes: resumes)
+        return Job(site: site, access: fleet, rotation: rotation, resumes: resumes)
     }
 
     /// Takes each step for all sites first, so that the renewer can finish them all, and the servers' sync is awaited once.
-    private func replaceStolenKeys(_ planned: [Job], _ fleet: FleetAccess, _ batch: inout SiteBatch) -> [Job] {
+    private func replaceStolenKeys(_ planned: [Job], _ batch: inout SiteBatch) -> [Job] {
         Interruption.explain("interrupted; a stolen key may still sign. Repeat the command.")
         var jobs = batch.map(planned, \.site.title) { job in
             try job.rotation.declareTheft(resumes: job.resumes)
@@ -158,21 +182,17 @@ struct SiteRotate: ParsableCommand {
             }
             return job
         }
-        // Other machines learn from the renewer's report whether a stolen key is left.
-        if let renewer = planned.lazy.compactMap({ fleet.localRenewer(of: $0.site) }).first {
-            try? RenewerRun.reportRecords(of: renewer)
-        }
-        if let site = planned.first?.site { try? noteRemainingKeys(of: site, fleet.kms()) }
+
         return jobs
     }
 
-    private func show(_ jobs: [Job], _ fleet: FleetAccess) throws {
+    private func show(_ jobs: [Job]) throws {
         var lines = try jobs.flatMap { job in
             if let request = job.request { return try order.write(request, forKey: job.site.key) }
-            return summary(job.site, job.rotation, isServedHere: fleet.syncThisMachine(for: job.site))
+            return try summary(of: job, isServedHere: job.access.syncThisMachine(for: job.site))
         }
         let isChanged = jobs.contains(where: \.rotation.isChanged)
-        if compromised, isChanged {
+        if compromised, isChanged, jobs.contains(where: { $0.site.record?.issuer == nil }) {
             lines.append(
                 "To find certificates that kmsctl has not ordered or stored, search Certificate Transparency logs.")
         }
@@ -181,7 +201,7 @@ struct SiteRotate: ParsableCommand {
         }
         let results = jobs.map { job in
             Result(
-                key: job.site.key, serial: job.rotation.chain.serial,
+                key: job.rotation.key, serial: job.rotation.chain.serial,
                 not_after: Timestamp(seconds: job.rotation.chain.expiry).rfc3339,
                 csr: job.request == nil ? nil : order.csr,
                 revoked_serials: job.rotation.revokedSerials, revoked_keys: job.rotation.revokedKeys)
@@ -198,7 +218,8 @@ struct SiteRotate: ParsableCommand {
             step: "repeat `kmsctl key copy`, and revoke the old versions there")
     }
 
-    private func check(_ site: StoredSite, _ rotation: SiteRotation, _ fleet: FleetAccess, resumes: Bool) throws {
+    private func check(_ site: StoredSite, _ rotation: SiteRotation, _ fleet: any RotationAccess, resumes: Bool) throws
+    {
         if rotation.isManual, order.csr == nil, !resumes {
             let command = "kmsctl site rotate \(site.key.shellWord)\(compromised ? " --compromised" : "") --csr FILE"
             throw CommandFailure(
@@ -209,14 +230,23 @@ struct SiteRotate: ParsableCommand {
             throw CommandFailure(.input, "the renewer orders the certificates of \(site.title)", remedy: "Omit --csr.")
         }
         if order.csr != nil { try fleet.kms().requireSigningLogin() }
-        guard compromised, !rotation.isManual, fleet.localRenewer(of: site) == nil else { return }
+    }
+
+    private func checkPlace(of job: Job, _ fleet: FleetAccess) throws {
+        let site = job.site
+        guard compromised, !job.rotation.isManual, !job.rotation.isRenewedHere else { return }
         if let damage = fleet.access.damage.first { throw damage }
         throw CommandFailure(
-            .input, "this machine lacks the ACME account that revokes the certificates of \(site.title)",
+            .input,
+            site.record?.issuer == nil
+                ? "this machine lacks the ACME account that revokes the certificates of \(site.title)"
+                : "only the renewer replaces a stolen key of \(site.title)",
             remedy: "Run this command as root on the renewer, \(fleet.renewer(of: site)?.host ?? "").")
     }
 
-    private func summary(_ site: StoredSite, _ rotation: SiteRotation, isServedHere: Bool) -> [String] {
+    private func summary(of job: Job, isServedHere: Bool) throws -> [String] {
+        let site = job.site
+        let rotation = job.rotation
         guard rotation.isChanged || !compromised else {
             return [
                 "The compromised key of \(site.title) is already replaced and revoked; nothing was changed.",
@@ -224,9 +254,20 @@ struct SiteRotate: ParsableCommand {
             ]
         }
         let new: String = "\(site.title) has a new key and certificate: \(rotation.chain.summary)."
-        guard compromised else { return [new, LocalSync.summary(isServedHere: isServedHere)] }
+        let revokes = try job.access.kms().storesChains
+        guard compromised else {
+            let advice = "Once no server uses the old key, disable it with `kmsctl key disable`."
+            return [new, LocalSync.summary(isServedHere: isServedHere)] + (revokes ? [] : [advice])
+        }
         let certificate = rotation.isReplaced ? new : "\(site.title) keeps its certificate: \(rotation.chain.summary)."
-        return [certificate, "All earlier versions of the key are revoked as compromised."]
+        let keys =
+            revokes
+            ? "All earlier versions of the key are revoked as compromised."
+            : "The keys of its recent certificates are disabled. Disable any older one with `kmsctl key disable`."
+        let unrevocable = rotation.endOfUnrevocable.map {
+            "Its CA publishes no revocation list, so a copy of the old key would work until \(Timestamp(seconds: $0).rfc3339)."
+        }
+        return [certificate, keys] + [unrevocable].compactMap(\.self)
             + rotation.revokedSerials.map { "The CA has confirmed the revocation of serial \($0)." }
     }
 }

@@ -202,7 +202,7 @@ struct CertificateSubject {
         acme.isQuiet = false
         let scope = [options.slot, store.chainFile.map(Target.absolute)]
         var job = RenewalJob(
-            key: key, store: store, acme: acme,
+            key: key, store: store, source: .acme(acme),
             state: try RenewalState(directory: stateDirectory, key: key, scope: scope),
             rules: try CertificateRules(), connect: { try connect(.change) })
         job.kmsTime = { try? options.target(for: .keys(.read)).serverTime() }
@@ -260,7 +260,8 @@ struct CertificateSubject {
 
     var revocations: RenewalState { get throws { try RenewalState(directory: stateDirectory, key: key) } }
 
-    /// Whether this machine has revoked the chain: with this command's state, a default one, or that of a renewer.
+    /// Whether this machine has revoked the chain, with this command's state, a default one, or that of a renewer.
+    /// Other machines' revocations are in the notes of the current chain.
     func isRevoked(_ chain: CertificateChain) throws -> Bool {
         let renewers: [RenewerFolder] = try [nil, givenState].unique.flatMap(RenewerFolder.all)
         let directories: [String] = [stateDirectory, RenewalState.defaultDirectory] + renewers.map(\.path)

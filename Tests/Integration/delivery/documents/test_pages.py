@@ -27,7 +27,7 @@ API = """server {
 
 AS_WEB_SERVER = "--api-key-file /etc/kms-pkcs11/kms-pkcs11.conf"
 
-PRIVATE_CA = procedure("agents.md", "-keyout ca.key")
+PRIVATE_CA = procedure("agents.md", "kmsctl ca create")
 
 PLUS = """
 import plus_api, threading
@@ -114,10 +114,10 @@ def test_a_certificate_from_nothing(reader):
     reader.shell("mkdir /root/x509-ca")
     assert "www.pem: OK" in reader.do(PRIVATE_CA, "/root/x509-ca")
     names = "-CAfile ca.crt -purpose sslserver -verify_hostname www.example.com"
-    reader.shell(f"openssl verify {names} www.pem; test ! -e ca.key", "/root/x509-ca")
-    entry = reader.shell("kmsctl audit --object ca --limit 1")
-    assert 'with "ca" (ECDSA SHA256)' in entry and "signed certificate" in entry
-    assert 'no object "ca"' in reader.shell(f"! kmsctl key show ca {AS_WEB_SERVER}")
+    reader.shell(f"openssl verify {names} www.pem", "/root/x509-ca")
+    entry = reader.shell("kmsctl audit --object example-ca --limit 1")
+    assert 'with "example-ca" (ECDSA SHA384)' in entry and "signed certificate" in entry
+    assert 'no object "example-ca"' in reader.shell(f"! kmsctl key show example-ca {AS_WEB_SERVER}")
 
 
 def test_programs(reader):
@@ -186,12 +186,12 @@ def test_approvals(reader):
         reader.shell(f"echo 'known to {person} alone' | {change}", KMSCTL_SESSION=f"/root/{person}")
     (policy, request, decision, result) = (block.text for block in examples(page_file("approvals.md")))
     reader.shell(policy)
-    key = re.search(r'"kid" ?: ?"([^"]+)"', reader.shell("kmsctl key show ca --json"))[1]
+    key = re.search(r'"kid" ?: ?"([^"]+)"', reader.shell("kmsctl key show example-ca --json"))[1]
     number = re.search(r"Approval request (\S+) is PENDING", reader.shell(request.replace("KID", key)))[1]
     for person in ("alice", "bob"):
         assert "replaced by a new one" in reader.shell(decision.replace("ID", number), KMSCTL_SESSION=f"/root/{person}")
     reader.shell(result.replace("ID", number))
-    reader.shell("! kmsctl key show ca")
+    reader.shell("! kmsctl key show example-ca")
 
 
 def test_console(reader):

@@ -29,7 +29,7 @@ def test_the_package_brings_the_provider_and_pauses(debs, tmp_path):
         machine.systemctl("enable", "nginx")
         follow_tutorial(server)
 
-        (tmp_path / "www.crt").write_text(machine.read("/etc/nginx/www.crt"))
+        (tmp_path / "www.crt").write_text(machine.read("/etc/nginx/internal.crt"))
         with host.distant_kms() as distant:
             machine.write(SETTINGS, machine.read(SETTINGS).replace("https://localhost:8443", distant.url) + NO_TIMEOUT)
             machine.systemctl("restart", "nginx")

@@ -231,12 +231,15 @@ def test_a_server_that_renews_for_itself(center, release):
         old = center.serial(web, name)
         with network(web):
             traffic = clients.enter_context(Traffic(443, both_versions(center.pebble.root), threads=1, pause=0.05))
+        accounts = "find /var/lib/kms-renew -name '*.key' -exec sha256sum {} + | sort | grep ."
+        account = web.shell(accounts)
         add_release(web, release)
         web.shell(offline(code_block("upgrade.md", "--only-upgrade")) + code_block("upgrade.md", "nginx upgrade"))
         start(web, "kms-nginx-sync")
         assert center.serial(web, name) == old
         web.shell(f"kmsctl site renew {name}; kmsctl status")
         assert center.serial(web, name) != old
+        assert web.shell(accounts) == account
     assert traffic.successes() and traffic.failures() == []
 
 

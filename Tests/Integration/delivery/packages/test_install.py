@@ -20,7 +20,7 @@ from tutorial import follow_tutorial
 pytestmark = [pytest.mark.slow, pytest.mark.soak]
 
 PAGE = "The private key of this page is in the KMS."
-VISIT = "curl --silent --show-error --fail --max-time 30 --cacert /etc/nginx/www.crt \
+VISIT = "curl --silent --show-error --fail --max-time 30 --cacert /etc/nginx/internal.crt \
     --resolve www.example.com:443:127.0.0.1 https://www.example.com/"
 # One full handshake after the other until the file is there, and what went wrong.
 VISITS = f"until [ -e /root/enough ]; do {VISIT} >/dev/null 2>>/root/failures; echo >>/root/visits; done"
@@ -63,7 +63,7 @@ def test_from_nothing_to_a_page(server, bound, tmp_path):
 
 
 def test_the_first_page_does_not_block(server, tmp_path):
-    (tmp_path / "www.crt").write_text(server.machine.read("/etc/nginx/www.crt"))
+    (tmp_path / "www.crt").write_text(server.machine.read("/etc/nginx/internal.crt"))
     settings = "/etc/kms-pkcs11/kms-pkcs11.conf"
     original = server.machine.read(settings)
     host = IsolatedHost(server.machine)

@@ -10,9 +10,8 @@ import pytest
 from advice import quoted_advice
 from pages import code_block, inline_code
 from printed_edits import make_edits
-from processes import clean_environment, run, wait_until
-from services.data_center import DataCenter, network
-from services.openbao import PROGRAM
+from processes import run, wait_until
+from services.data_center import DataCenter
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 
@@ -192,15 +191,7 @@ def set_lines(machine, steps: dict):
 
 
 def give_credential(center, machine, advice: str, command: str):
-    """Runs the printed commands of `bao`."""
-    variables = {"BAO_ADDR": center.kms.variables["BAO_ADDR"], "BAO_CACERT": str(center.cluster.nodes[0].ca_file)}
-    environment = clean_environment(BAO_TOKEN=center.kms.machine.read("/root/.vault-token"), **variables)
-    environment["PATH"] = f"{PROGRAM.parent}:{environment['PATH']}"
-    with network(center.kms):
-        run("bash", "-ec", "\n".join(re.findall(r"`([^`]*\bbao [^`]*)`", advice)), cwd=center.folder, env=environment)
-    file = re.search(r"--credential-file (\S+)", advice)[1]
-    machine.machine.write(f"/root/{file}", (center.folder / file).read_text(), "600")
-    return as_json(machine, f"{command} --credential-file {file}")
+    return as_json(machine, f"{command} --credential-file {center.make_credential(machine, advice)}")
 
 
 def as_json(machine, command: str):

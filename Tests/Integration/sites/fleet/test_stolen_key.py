@@ -184,3 +184,37 @@ def test_a_restored_kms_knows_nothing_of_its_servers(group):
     assert all("unknown" in output_of(group.kms.run_kmsctl(*words, check=False)) for words in lists)
     group.sync()
     assert not any("unknown" in group.admin(*words) for words in lists[:2])
+
+
+def test_a_self_renewing_server_replaces_its_key(hosts, web, pebble):
+    web.add_site()
+    web.start()
+    web.adopt(web.enroll("--group", hosts.name), *web.renewal(pebble))
+    web("sync", "--site", HOST, "--force")
+    stolen, rotate = web.served(), (*COMPROMISED, "--nginx-conf", web.nginx.configuration)
+    assert "needs an administrator" in web.kmsctl(*rotate, code=1)
+    assert "--compromised" in web("status", code=2)
+
+    if isinstance(hosts.kms, TransitAdmin):
+        web.env |= hosts.kms.variables
+    else:
+        web.env["KMSCTL_SESSION"] = str(hosts.kms.directory / "session.json")
+    with web.traffic():
+        # The adopted certificate is from a CA without ACME.
+        assert "ask its CA to revoke it" in web.kmsctl(*rotate, code=6)
+    assert pebble.status(stolen.serial_number)["Status"] == "Revoked"
+    assert web.served().public_key() != stolen.public_key() and signing_versions(hosts) == 1
+    assert web.status()["state"] == "ok" and web("sync") == ""
+
+
+def test_no_machine_returns_to_a_revoked_certificate(group):
+    revoked = group.web.served()
+    group.renew()
+    group.sync()
+    group.renewer("cert", "revoke", "--site", HOST, "--previous", "--yes")
+    group.renew()
+    # The administrator's machine lacks the renewer's folder.
+    serial = ("--site", HOST, "--serial", f"{revoked.serial_number:X}")
+    assert "it is revoked" in group.admin("cert", "rollback", *serial, code=1)
+    group.admin("cert", "export", *serial, "--output", group.folder / "old.crt")
+    assert "is revoked" in group.admin("cert", "import", "--site", HOST, "--file", group.folder / "old.crt", code=1)

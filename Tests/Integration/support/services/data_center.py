@@ -1,6 +1,7 @@
 """Bare Debian machines in one network: kmsd's machine, with a load balancer and Pebble, and web servers."""
 
 import json
+import re
 import socket
 import urllib.request
 from contextlib import ExitStack, contextmanager
@@ -9,11 +10,11 @@ from pathlib import Path
 from clients.tls_client import both_versions, connect
 from isolated_host import IsolatedHost
 from pages import code_block
-from processes import Service, clean_environment, is_listening, wait_until
+from processes import Service, clean_environment, is_listening, run, wait_until
 from reader import Operator
 from services.bare_server import bare_server, offline, put_packages
 from services.custom_nginx import PAGE
-from services.openbao import Cluster
+from services.openbao import PROGRAM, Cluster
 from services.pebble import Pebble
 
 KMS_ADDRESS = "10.73.0.1"
@@ -28,9 +29,9 @@ def network(machine: Operator):
 class DataCenter(ExitStack):
     """Every name resolves to the balancer, on kmsd's machine. `packages` is a folder with an index."""
 
-    def __init__(self, folder: Path, packages: Path, web_suite: str = "bookworm"):
+    def __init__(self, folder: Path, packages: Path, web_suite: str = "bookworm", kms_suite: str = "bookworm"):
         super().__init__()
-        self.web_suite = web_suite
+        self.web_suite, self.kms_suite = web_suite, kms_suite
         self.folder, self.packages, self.servers = folder, packages, {}
         self.cluster = None
 
@@ -62,7 +63,7 @@ class DataCenter(ExitStack):
     def _boot(self, name: str, joins_network: bool = False) -> Operator:
         folder = self.folder / (name + "-new" * joins_network)
         machine = self.enter_context(
-            bare_server("bookworm" if name == "kms" else self.web_suite, folder, joins_network)
+            bare_server(self.kms_suite if name == "kms" else self.web_suite, folder, joins_network)
         )
         machine.name = name
         put_packages(machine, self.packages)
@@ -103,6 +104,18 @@ class DataCenter(ExitStack):
             self.kms.variables = {"BAO_ADDR": cluster.follower().url, "BAO_CACERT": "/etc/bao-ca.pem"}
         self.kms.machine.write("/etc/bao-ca.pem", cluster.nodes[0].ca_file.read_text())
         self.kms.machine.write("/root/.vault-token", token, "600")
+
+    def make_credential(self, machine: Operator, advice: str) -> str:
+        """Runs the printed commands of `bao`, and returns the name of their file on the machine."""
+        variables = {"BAO_ADDR": self.kms.variables["BAO_ADDR"], "BAO_CACERT": str(self.cluster.nodes[0].ca_file)}
+        environment = clean_environment(BAO_TOKEN=self.kms.machine.read("/root/.vault-token"), **variables)
+        environment["PATH"] = f"{PROGRAM.parent}:{environment['PATH']}"
+        with network(self.kms):
+            commands = re.findall(r"`([^`]*\bbao [^`]*)`", advice)
+            run("bash", "-ec", "\n".join(commands), cwd=self.folder, env=environment)
+        file = re.search(r"--credential-file (\S+)", advice)[1]
+        machine.machine.write(f"/root/{file}", (self.folder / file).read_text(), "600")
+        return file
 
     def certify(self, web: Operator, name: str, file: str = "site"):
         """Sets up a site with certbot."""
