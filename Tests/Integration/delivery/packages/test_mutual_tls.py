@@ -37,7 +37,14 @@ server {
     }
 }
 """
-FAST = "[Timer]\nOnActiveSec=\nOnActiveSec=1s\nOnUnitInactiveSec=\nOnUnitInactiveSec=4s\nRandomizedDelaySec=0\nAccuracySec=1s\n"
+FAST = """[Timer]
+OnActiveSec=
+OnActiveSec=1s
+OnUnitInactiveSec=
+OnUnitInactiveSec=4s
+RandomizedDelaySec=0
+AccuracySec=1s
+"""
 SERIAL = "openssl s_client -connect {} </dev/null 2>/dev/null | openssl x509 -noout -serial"
 
 
