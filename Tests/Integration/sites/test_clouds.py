@@ -386,10 +386,9 @@ def test_one_command_replaces_a_stolen_key(web, backend, binaries, pebble, tmp_p
         assert "nothing was revoked yet" in web.kmsctl(*rotate, *again, *as_admin, "--wait=0s", code=3)
         assert web.served(name).public_key() != stolen.public_key() and signs(web, reference)
         assert "--compromised" in web("status", code=2)
-        assert (
-            f"revocation of serial {stolen.serial_number:X}".lower()
-            in re.sub("serial 0+", "serial ", web.kmsctl(*rotate, *as_admin, "--force")).lower()
-        )
+        # The adopted certificate is from a CA without ACME.
+        output = web.kmsctl(*rotate, *as_admin, "--force", code=0 if again else 6)
+        assert ("revocation of serial" if again else "ask its CA to revoke it") in output
         assert pebble.status(stolen.serial_number)["Status"] == "Revoked" and not signs(web, reference)
         assert web.status()["state"] == "ok" and web("sync") == "" and web.uses_kms(name)
         assert "nothing was changed" in web.kmsctl(*rotate, *as_admin)

@@ -158,7 +158,7 @@ package final class Renewer: SiteRenewer {
         guard orders || settings.email != nil else {
             throw CommandFailure(
                 .issuance, "the renewer has no ACME account", cause: .refusedRevocation,
-                remedy: RenewalJob.revocationRemedy(for: chain, ofKey: key))
+                remedy: RenewalJob.revocationRemedy(for: chain, ofSite: key.shellWord))
         }
         try checkAccount()
         let record = chain.notes.site

@@ -49,7 +49,7 @@ package struct RotationRules {
         return (hasAccount ? facts.stolenCertificates(.refused) : facts.stolenCertificates).map { certificate in
             finding(
                 .stolenCertificate, "kmsctl cannot revoke the stolen key's certificate with \(certificate.summary)",
-                remedy: RenewalJob.revocationRemedy(for: certificate, ofKey: facts.site.key))
+                remedy: RenewalJob.revocationRemedy(for: certificate, ofSite: facts.site.key.shellWord))
         }
     }
 

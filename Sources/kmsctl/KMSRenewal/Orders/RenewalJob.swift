@@ -200,11 +200,11 @@ package struct RenewalJob {
         var failure = failures[0]
         // An account that could not ask may still be the right one.
         if failures.contains(where: { $0.cause != .refusedRevocation }) { failure.cause = nil }
-        if acme.options.requiresImportedAccount { failure.remedy = Self.revocationRemedy(for: chain, ofKey: key) }
+        if let selector { failure.remedy = Self.revocationRemedy(for: chain, ofSite: selector) }
         throw failure
     }
 
-    package static func revocationRemedy(for chain: CertificateChain, ofKey key: String) -> String {
-        "Save it with `kmsctl cert export \(key.shellWord) --serial \(chain.serial) --output old.crt`, and ask its CA to revoke it."
+    package static func revocationRemedy(for chain: CertificateChain, ofSite selector: String) -> String {
+        "Save it with `kmsctl cert export --site \(selector) --serial \(chain.serial) --output old.crt`, and ask its CA to revoke it."
     }
 }

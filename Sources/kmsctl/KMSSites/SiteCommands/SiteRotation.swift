@@ -268,6 +268,6 @@ package final class SiteRotation {
     private func lackOfAccount(for certificate: CertificateChain) -> CommandFailure {
         CommandFailure(
             .issuance, "kmsctl has no ACME account that can revoke the certificate with \(certificate.summary)",
-            remedy: RenewalJob.revocationRemedy(for: certificate, ofKey: site.key))
+            remedy: RenewalJob.revocationRemedy(for: certificate, ofSite: site.key.shellWord))
     }
 }

@@ -240,7 +240,7 @@ def test_nginx_and_a_job_get_client_certificates(own, hosts, web):
     assert [row["state"] for row in rows] == ["ok"] and "the client has its certificate" in kmsctl(web, "status")
 
     hosts.admin("key", "disable", client, "--yes")
-    assert client in kmsctl(web, "status", code=1)
+    assert client in kmsctl(web, "status", code=2)
 
 
 @pytest.mark.slow

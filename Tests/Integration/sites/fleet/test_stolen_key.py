@@ -201,7 +201,8 @@ def test_a_self_renewing_server_replaces_its_key(hosts, web, pebble):
         web.env["KMSCTL_SESSION"] = str(hosts.kms.directory / "session.json")
     with web.traffic():
         # The adopted certificate is from a CA without ACME.
-        assert "ask its CA to revoke it" in web.kmsctl(*rotate, code=6)
+        advice = re.search("`kmsctl (cert export .*) --output old.crt`, and ask its CA", web.kmsctl(*rotate, code=6))
+    assert "BEGIN CERTIFICATE" in web.kmsctl(*advice[1].split())
     assert pebble.status(stolen.serial_number)["Status"] == "Revoked"
     assert web.served().public_key() != stolen.public_key() and signing_versions(hosts) == 1
     assert web.status()["state"] == "ok" and web("sync") == ""
