@@ -38,8 +38,12 @@ package struct BlockCheck: ServedCheck {
     package var configured: [Predecessor] {
         guard server.isNginx else { return [] }
         let names = chain.names
+        // A block has one certificate for each type of key, and those replace each other at no client.
+        let beside = Set(users.flatMap(\.certificates))
         return (uses?.sites ?? []).filter { $0.names.overlap(names) }.flatMap { site in
-            site.certificates.compactMap { try? (CertificateChain(file: $0), site.names) }
+            site.certificates.filter { !beside.contains($0) }.compactMap {
+                try? (CertificateChain(file: $0), site.names)
+            }
         }
     }
 
