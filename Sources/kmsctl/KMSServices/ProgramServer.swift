@@ -54,8 +54,9 @@ package final class ProgramServer: Server {
     func saveState() throws { try state.save(name.text, beside: programs.root) }
 
     private func set(_ services: [Service]) {
-        self.services = services
-        installations = services.map { service in
+        // The first one stands for the program, and only a listener shows how that runs.
+        self.services = services.filter { !$0.isClient } + services.filter(\.isClient)
+        installations = self.services.map { service in
             let leader = programs.leader(service.stem)
             var site = Site(
                 hosts: [service.host], slot: service.slot, key: leader?.key ?? service.key,

@@ -71,7 +71,7 @@ package struct Service: Codable {
     package var listeners: [ServiceListener] { watched ?? [probe].compactMap(\.self).map(ServiceListener.init) }
     package var isClient: Bool { probe == nil }
     package var addresses: [String] { listeners.map(\.probe.address.text).unique }
-    var known: ServiceProgram? { isClient ? nil : ServiceProgram.named(program) }
+    var known: ServiceProgram? { ServiceProgram.named(program) }
     var option: String { nginxConfiguration.map { " --nginx-conf " + $0.shellWord } ?? "" }
     var linesRemedy: String {
         isClient ? "Run `kmsctl doctor`." : "Set the lines that `\(command)` prints, and restart \(program)."

@@ -121,7 +121,7 @@ extension ServiceChange {
             throw CommandFailure(
                 .input, "\(program) has had no sync yet", remedy: "Run `\(machine.syncCommand)` first.")
         }
-        guard !server.services.contains(where: \.isClient) else {
+        guard !server.services.allSatisfy(\.isClient) else {
             throw CommandFailure(.input, "\(program) is a client, which need not run", remedy: "It needs no pause.")
         }
         let addresses = server.services.flatMap(\.listeners).map(\.probe.address).unique

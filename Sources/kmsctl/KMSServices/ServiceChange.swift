@@ -61,7 +61,8 @@ package struct ServiceChange {
         let old = siblings.first { $0.stem == site.stem }
         var service = try kept(old, for: request, site) ?? plan(request, name: name, site, old: old)
         try check(service, against: siblings)
-        if old == nil, siblings.contains(where: { !$0.isPending }) { service.outdatedRun = nil }
+        if old == nil { try checkUnit(of: service) }
+        if old == nil, siblings.contains(where: { !$0.isPending && !$0.isClient }) { service.outdatedRun = nil }
         if usesTimer { try SyncTimer.checkAvailable(with: machine.option) }
         let transaction = FileTransaction()
         do {
@@ -85,9 +86,24 @@ package struct ServiceChange {
             note: try access.retireFile())
     }
 
+    /// A process has one set of variables, and so one credential.
+    private func checkUnit(of service: Service) throws {
+        guard let unit = service.unit else { return }
+        let owner = services.first { other in
+            guard other.program != service.program, let own = other.unit else { return false }
+            return own == unit || (service.isClient && own.hasSuffix("@") && unit.hasPrefix(own))
+        }
+        guard let owner else { return }
+        throw CommandFailure(
+            .refused, "the unit \(unit) has the credential of the service \(owner.program)",
+            remedy:
+                "Add the site to that: `kmsctl service add \(owner.program) --site \(service.key.shellWord)\(service.option)`."
+        )
+    }
+
     private func check(_ service: Service, against siblings: [Service]) throws {
         for other in siblings where other.stem != service.stem {
-            guard (other.user, other.unit, other.isClient) == (service.user, service.unit, service.isClient) else {
+            guard (other.user, other.unit) == (service.user, service.unit) else {
                 throw CommandFailure(
                     .input, "\(other.program) serves \(other.host) with another user or unit",
                     remedy: "Use the same options, or another name for a second instance.")
@@ -148,6 +164,12 @@ package struct ServiceChange {
     private func plan(_ request: ServiceRequest, name: String, _ site: Followed, old: Service?) throws -> Service {
         let isCovered = [AlternativeName(text: name)].notCovered(by: site.chain.names).isEmpty
         let host = isCovered ? name : site.chain.siteNames.first ?? name
+        var request = request
+        if site.chain.isOnlyForClients, let sibling = services.first(where: { $0.program == request.program }) {
+            request.user = request.user ?? sibling.user
+            request.unit = request.unit ?? sibling.unit
+            request.reloadCommand = request.reloadCommand ?? sibling.reloadCommand
+        }
         var service = try planner.plan(request, host: host, chain: site.chain)
         (service.stem, service.key, service.slot) = (site.stem, site.key, site.slot)
         guard let old else { return service }

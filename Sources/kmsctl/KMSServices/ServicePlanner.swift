@@ -93,22 +93,38 @@ package final class ServicePlanner {
 
     /// A job reads its files at each start, so only a --reload-command disturbs it.
     private func plan(client request: ServiceRequest, host: String) throws -> Service {
-        guard ServiceProgram.named(request.program) == nil, request.address == nil, request.startTLS == nil,
+        guard request.address == nil, request.startTLS == nil,
             request.exceptedAddresses.isEmpty, !request.isNewListener
         else {
             throw CommandFailure(
                 .input, "\(host) has a client certificate, which no listener can serve",
-                remedy: "For a client, choose a name of your own, and omit --address. For a server, name its site.")
+                remedy: "For a client, omit the options of a listener. For a server, name its site.")
         }
-        let user = request.user ?? "root"
-        _ = try Self.account(user, of: request.program)
+        let known = ServiceProgram.named(request.program)
+        let unit = request.unit == nil && known == nil ? nil : try unit(of: request, known)
+        let user = try user(ofClient: request, known, unit: unit)
+        var reload = "true"
+        if known != nil, let unit { reload = "systemctl try-reload-or-restart \(unit.shellWord)" }
         var service = Service(
             program: request.program, host: host, user: user, probe: nil,
-            reloadCommand: request.reloadCommand ?? "true",
-            unit: request.unit == nil ? nil : try unit(of: request, nil))
+            reloadCommand: request.reloadCommand ?? reload, unit: unit)
         try place(&service, for: request)
-        if let command = request.reloadCommand { try check(reload: command, runs: false) }
+        if let command = request.reloadCommand { try check(reload: command, runs: true) }
         return service
+    }
+
+    /// No handshake shows who runs a client, but its unit does.
+    private func user(ofClient request: ServiceRequest, _ known: ServiceProgram?, unit: String?) throws -> String {
+        let shown = try unit.map { try Systemd.systemctl("show", "--value", "--property=User", "--", $0 + ".service") }
+        let ofUnit = shown?.split(separator: "\n").first.map(String.init)
+        let user = request.user ?? known?.user ?? ofUnit ?? "root"
+        let account = try Self.account(user, of: request.program)
+        guard let ofUnit, let actual = uid_t(ofUnit) ?? getpwnam(ofUnit)?.pointee.pw_uid,
+            ![0, account].contains(actual)
+        else { return user }
+        throw CommandFailure(
+            .input, "\(request.program) runs as \(ofUnit), and could not read its files",
+            remedy: "Specify --user \(ofUnit.shellWord).")
     }
 
     private static func account(_ user: String, of program: String) throws -> uid_t {

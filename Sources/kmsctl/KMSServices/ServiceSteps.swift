@@ -45,6 +45,7 @@ package struct ServiceSteps: Encodable {
             let paths = ["certificate: \(certificate_file)", "key: \(key_file)"]
             configuration = [ConfigurationEdit(.add, "its options", paths)]
             if service.dropIn == nil { configuration.append(ConfigurationEdit(.add, "its environment", variables)) }
+            if let unit = service.unit { warnings = ["If \(unit) is running, restart it after that change."] }
             return
         }
         let named =
@@ -107,7 +108,7 @@ package struct ServiceSteps: Encodable {
         guard !configuration.isEmpty else { return ["\(program) cannot move to the KMS for \(site) yet."] + advice }
         guard address != nil else {
             let first = "\(program) has the client certificate of \(site), and sync keeps it current."
-            return [first] + configuration.flatMap(\.text) + advice
+            return [first] + configuration.flatMap(\.text) + warnings.map { "  " + $0 } + advice
         }
         // Appended lines go together.
         let edits = configuration.enumerated().flatMap { index, edit in
