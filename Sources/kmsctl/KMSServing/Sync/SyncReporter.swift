@@ -125,6 +125,9 @@ struct SyncReporter {
         if !seen.unusedNames.isEmpty {
             row.unusedNames = seen.unusedNames.prefix(ServerReport.maxUnusedNames).map { ServerReport.bounded($0.text) }
         }
+        // No handshake shows which key a server still has in memory.
+        if case .notLoaded = seen.served { row.publicKey = nil }
+        if site.isClient, PrivateFile.exists(FileTransaction.backup(of: site.certificateFile)) { row.publicKey = nil }
         row.service = site.server.label
         if site.hasOwnCertificate { row.hasOwnCertificate = true }
         // The stored record can be older than the site's last adoption.
