@@ -36,6 +36,12 @@ package struct SelfRenewal {
 
     package var renewsSite: Bool { sites.contains(where: \.isRenewedBySync) }
 
+    /// Whether this server renews the site, and NGINX's configuration no longer names its files.
+    package var isUnused: Bool {
+        let uses = CertificateUses(nginx.configuration)
+        return renewsSite && !uses.isDynamic && !sites.contains { uses.contains($0.certificateFile) }
+    }
+
     /// Whether a new site would be this server's to renew, because its group has no renewer.
     package func takesNewSites() throws -> Bool {
         guard sites.isEmpty, let model else { return false }

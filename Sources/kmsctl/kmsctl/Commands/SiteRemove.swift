@@ -41,8 +41,12 @@ struct SiteRemove: ParsableCommand {
     func run() throws {
         let own = try SelfRenewal(of: name, nginxConf: nginx.nginxConf, options)
         guard let own, !own.sites.isEmpty, try !own.canRemoveStoredSite() else {
-            try FleetAccess.changing(remove)
-            if !force { try own?.forget() }
+            do {
+                try FleetAccess.changing(remove)
+            } catch let failure as CommandFailure where failure.code == .notFound && own?.isUnused == true {
+                Output.note("the KMS no longer has the site, so only this server's files are deleted")
+            }
+            if !force || own?.isUnused == true { try own?.forget() }
             return
         }
         var change = try SiteChangeOptions.parse(deletion.yes ? ["--yes"] : [])
