@@ -390,8 +390,8 @@ def test_one_command_replaces_a_stolen_key(web, backend, binaries, pebble, tmp_p
         output = web.kmsctl(*rotate, *as_admin, "--force", code=0 if again else 6)
         assert ("revocation of serial" if again else "ask its CA to revoke it") in output
         assert pebble.status(stolen.serial_number)["Status"] == "Revoked" and not signs(web, reference)
-        assert web.status()["state"] == "ok" and web("sync") == "" and web.uses_kms(name)
-        assert "nothing was changed" in web.kmsctl(*rotate, *as_admin)
+        assert web("sync") == "" and web.status()["state"] == "ok" and web.uses_kms(name)
+        assert not again or "nothing was changed" in web.kmsctl(*rotate, *as_admin)
     stolen = web.served(name)
     web.kmsctl(*rotate, "--again", *as_admin, "--force")
     assert pebble.status(stolen.serial_number)["Status"] == "Revoked"

@@ -101,7 +101,8 @@ extension NginxServer {
             guard let index = positions[status.site.name], let name = status.observation.keyName else { continue }
             oldKeys[status.site.name] = list.sites[index].key
             list.sites[index].key = name
-            if status.site.isRenewedBySync { try status.site.renewalState.forget() }
+            guard status.site.isRenewedBySync else { continue }
+            try status.site.renewalState.move(to: InstalledSite(list.sites[index], in: nginx.directory).renewalState)
         }
         try list.save(nginx, in: FileTransaction())
         return oldKeys

@@ -242,6 +242,8 @@ package final class Renewal {
             if options.dropsNames { chain.notes.site?.wantedNames = nil }
             // A rollback needs it.
             if let formerKeyName, let current { chain.setKeyName(formerKeyName, of: current) }
+            // Such a store has only the last few chains.
+            if store.chainFile != nil || !kms.hasPagedInventory { try state.keepUnstored(at: rules.now, and: current) }
             try store.write(chain, name: keyName, key: key, kms)
             current = chain
         }

@@ -201,6 +201,9 @@ package struct RenewalJob {
         // An account that could not ask may still be the right one.
         if failures.contains(where: { $0.cause != .refusedRevocation }) { failure.cause = nil }
         if let selector { failure.remedy = Self.revocationRemedy(for: chain, ofSite: selector) }
+        if case let file = state.unstoredFile(of: chain), selector != nil, Path.isTaken(file) {
+            failure.remedy = "It is in \(file), so ask its CA to revoke it."
+        }
         throw failure
     }
 

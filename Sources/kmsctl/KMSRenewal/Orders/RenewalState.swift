@@ -118,6 +118,12 @@ package struct RenewalState {
     /// Deletes what the runs for this key have left.
     package func forget() throws { try [recordFile, orderDirectory, unstoredDirectory].forEach(remove) }
 
+    /// Keeps only the certificates, for a site that moves to a key with another name.
+    package func move(to new: RenewalState) throws {
+        for chain in unstored { try new.keepUnstored(at: .min, and: chain) }
+        try forget()
+    }
+
     // MARK: Orders
 
     /// It holds a certificate from its order until it is stored.
@@ -125,13 +131,19 @@ package struct RenewalState {
 
     private var unstoredDirectory: String { "\(own)/\(site).unstored" }
 
-    /// The certificates that the CA has issued and the KMS may lack, because they were refused or a run was interrupted.
+    /// The certificates that the CA has issued and the KMS may lack, because they were refused, interrupted or replaced.
     package var unstored: [CertificateChain] { [orderDirectory, unstoredDirectory].flatMap(chains) }
 
+    func unstoredFile(of chain: CertificateChain) -> String {
+        "\(unstoredDirectory)/certificates/\(chain.fingerprint).crt"
+    }
+
     /// Saves the last order's certificate before the next order. Until it expires, a theft must revoke it.
-    func keepUnstored(at now: Int64) throws {
-        for chain in unstored {
-            let file = "\(unstoredDirectory)/certificates/\(chain.fingerprint).crt"
+    ///
+    /// - Parameter replaced: a chain that its store may forget.
+    func keepUnstored(at now: Int64, and replaced: CertificateChain? = nil) throws {
+        for chain in unstored + [replaced].compactMap(\.self) where !chain.isPlaceholder {
+            let file = unstoredFile(of: chain)
             guard chain.expiry > now else {
                 try remove(file)
                 continue

@@ -43,7 +43,11 @@ package final class SelfRenewedSite: SiteRenewer, RotationAccess {
         return try kms.current(StoredSite(key: name, groupID: key.groupID, chain: chain, storedAt: nil))
     }
 
-    package func state(ofKey key: String) throws -> RenewalState { try installed.renewalState }
+    /// A sync can have moved the site to another key.
+    package func state(ofKey key: String) throws -> RenewalState {
+        let entry = try SiteList(inDirectory: server.nginx.directory).sites.first { $0.name == installed.name }
+        return try (entry.map { InstalledSite($0, in: server.nginx.directory) } ?? installed).renewalState
+    }
 
     package func job(forKey key: String, _ chain: CertificateChain, orders: Bool) throws -> RenewalJob {
         let machine = try server.machine(server.nginx)

@@ -162,6 +162,12 @@ package final class SiteRotation {
     }
 
     private func whileStolenKeySigns<Value>(_ step: () throws -> Value) throws -> Value {
+        // A CA's refusal to revoke an old certificate is no reason for a lasting alarm.
+        defer {
+            if run.facts.isTheftSettled, let theft = run.facts.site.record?.compromise {
+                try? renewer?.state(ofKey: site.key).markReplaced(stolenKey: theft.publicKey)
+            }
+        }
         do {
             return try step()
         } catch var failure as CommandFailure where [.unreachable, .unauthenticated].contains(failure.code) {
@@ -176,12 +182,6 @@ package final class SiteRotation {
 
     private func finishTheft(after wait: SiteWait) throws {
         if run.facts.stolen.contains(where: { !$0.key.isRevoked }) { fleet.syncThisMachine(for: site) }
-        // A CA's refusal to revoke an old certificate is no reason for a lasting alarm.
-        defer {
-            if run.facts.isTheftSettled, let theft = run.facts.site.record?.compromise {
-                try? renewer?.state(ofKey: site.key).markReplaced(stolenKey: theft.publicKey)
-            }
-        }
         try awaitRevocation(wait)
         chain = run.facts.site.chain
         try refuseHiddenVersions()

@@ -3,6 +3,7 @@
 import json
 import re
 import subprocess
+from pathlib import Path
 
 import pytest
 from cryptography import x509
@@ -190,7 +191,12 @@ def test_a_self_renewing_server_replaces_its_key(hosts, web, pebble):
     web.add_site()
     web.start()
     web.adopt(web.enroll("--group", hosts.name), *web.renewal(pebble))
-    web("sync", "--site", HOST, "--force")
+    adopted = web.served()
+    # The chain file has room for four.
+    serials = []
+    for _ in range(5):
+        web("sync", "--site", HOST, "--force")
+        serials.append(web.served().serial_number)
     stolen, rotate = web.served(), (*COMPROMISED, "--nginx-conf", web.nginx.configuration)
     assert "needs an administrator" in web.kmsctl(*rotate, code=1)
     assert "--compromised" in web("status", code=2)
@@ -201,11 +207,28 @@ def test_a_self_renewing_server_replaces_its_key(hosts, web, pebble):
         web.env["KMSCTL_SESSION"] = str(hosts.kms.directory / "session.json")
     with web.traffic():
         # The adopted certificate is from a CA without ACME.
-        advice = re.search("`kmsctl (cert export .*) --output old.crt`, and ask its CA", web.kmsctl(*rotate, code=6))
-    assert "BEGIN CERTIFICATE" in web.kmsctl(*advice[1].split())
-    assert pebble.status(stolen.serial_number)["Status"] == "Revoked"
+        advice = re.search(r"It is in (\S+), so ask its CA", web.kmsctl(*rotate, code=6))
+    assert x509.load_pem_x509_certificate(Path(advice[1]).read_bytes()) == adopted
+    assert {pebble.status(serial)["Status"] for serial in serials} == {"Revoked"}
     assert web.served().public_key() != stolen.public_key() and signing_versions(hosts) == 1
-    assert web.status()["state"] == "ok" and web("sync") == ""
+    assert web("sync") == "" and web.status()["state"] == "ok"
+
+
+@only_kmsd
+def test_a_self_renewing_server_forgets_a_removed_site(hosts, web, pebble):
+    web.add_site()
+    web.start()
+    web.adopt(web.enroll("--group", hosts.name), *web.renewal(pebble))
+    web.env["KMSCTL_SESSION"] = str(hosts.kms.directory / "session.json")
+    nginx = ("--nginx-conf", web.nginx.configuration)
+    for is_interrupted in (False, True):
+        name = f"gone{is_interrupted:d}.example.com"
+        web.kmsctl("site", "add", name, *nginx)
+        if is_interrupted:
+            key = name.replace(".", "-")
+            hosts.admin("key", "delete", key, f"{key}-cert", "--yes", "--force")
+        web.kmsctl("site", "remove", name, "--yes", "--force", *nginx)
+        assert web("sync") == "" and name not in web("status")
 
 
 def test_no_machine_returns_to_a_revoked_certificate(group):
