@@ -90,6 +90,28 @@ struct OwnCATests {
         #expect(try renewer.run().failure?.message.contains("no administrator has chosen this key") == true)
     }
 
+    @Test func anUnchosenKeyIsOnlyReplaced() throws {
+        renewer.importedKeys = "keep"
+        web.kms.importedVersions = [0]
+        try grant { grant in
+            let keys = grant?.publicKeys
+            grant?.unchosenKeys = keys
+
+            grant?.publicKeys = []
+        }
+        #expect(try renewWhenDue()?.contains("no administrator has chosen this key") == true)
+        _ = try web.kms.rotate(key: "www")
+        #expect(try renewer.run().failure == nil && web.kms.stored?.isFor(web.kms.key("www")) == true)
+    }
+
+    @Test func aRootKeepsItsIdentityInItsNextCertificate() throws {
+        let (context, now) = (try TestContext.get(), web.clock.time.seconds)
+        let next = try CertificateDraft(renewing: web.ca.certificate, validity: now...now + day, in: context)
+            .signed(by: web.ca.key, .sha256, issuer: nil, in: context)
+        #expect(next.subject == web.ca.certificate.subject && next.isSelfSigned(in: context))
+        #expect(try web.kms.stored?.leaf.isIssued(by: next, in: context) == true && next.isAuthority)
+    }
+
     @Test func aCertificateEndsWithItsCAAndTheReportSaysSo() throws {
         let end = try #require(web.kms.stored).renewalTime + 3 * day
         try store(

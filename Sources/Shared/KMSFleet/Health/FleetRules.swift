@@ -68,7 +68,8 @@ package enum FleetRules {
         return Finding(
             .authorityExpiring, of: name,
             "the CA's certificate \(end < now ? "expired" : "expires") at \(Timestamp(seconds: end).rfc3339)",
-            remedy: "As the administrator, run `kmsctl ca renew NAME --output FILE`, and give that file to its clients."
+            remedy:
+                "As the administrator, run `kmsctl ca renew NAME --output FILE`, and give that file to its clients. For an intermediate, use --csr instead."
         )
     }
 

@@ -25,6 +25,15 @@ extension CertificateDraft {
         try self.init(publicKey, subject, validity, CertificateExtension.ofAuthority + [.subjectKeyIdentifier], context)
     }
 
+    /// The next certificate of a root, with its subject, key identifier and constraints.
+    package init(renewing root: Certificate, validity: ClosedRange<Int64>, in context: LibraryContext)
+        throws(CryptoError)
+    {
+        try self.init(
+            PublicKey(subjectPublicKeyInfo: root.subjectPublicKeyInfo, in: context), [], validity, [], context)
+        predecessor = root
+    }
+
     private init(
         _ publicKey: PublicKey, _ subject: [NameAttribute], _ validity: ClosedRange<Int64>,
         _ extensions: [CertificateExtension], _ context: LibraryContext

@@ -12,6 +12,8 @@ package struct CertificateDraft: Sendable {
     package var publicKey: PublicKey
     /// In their order in the certificate.
     package var extensions: [CertificateExtension]
+    /// A root whose subject and extensions take the place of those above, byte by byte.
+    var predecessor: Certificate?
 
     package init(
         serialNumber: [UInt8], subject: [NameAttribute], notBefore: Int64, notAfter: Int64, publicKey: PublicKey,
@@ -83,6 +85,11 @@ package struct CertificateDraft: Sendable {
         do throws(CryptoError) {
             try context.asDefault { () throws(CryptoError) in
                 try fill(certificate)
+                if let predecessor {
+                    try Certificate.withParsed(predecessor.der, in: context) { (old) throws(CryptoError) in
+                        try Self.copyIdentity(of: old, to: certificate)
+                    }
+                }
                 if let issuer {
                     try Certificate.withParsed(issuer.der, in: context) { (issuer) throws(CryptoError) in
                         try Self.check(X509_set_issuer_name(certificate, X509_get_subject_name(issuer)))
@@ -113,6 +120,15 @@ package struct CertificateDraft: Sendable {
         guard ASN1_TIME_set(X509_getm_notBefore(certificate), Int(notBefore)) != nil,
             ASN1_TIME_set(X509_getm_notAfter(certificate), Int(notAfter)) != nil
         else { throw CryptoError("the time is out of range for X.509") }
+    }
+
+    private static func copyIdentity(of old: OpaquePointer, to new: OpaquePointer) throws(CryptoError) {
+        try check(X509_set_subject_name(new, X509_get_subject_name(old)))
+        // A root needs no authority key identifier, and that can have the old serial number.
+        let omitted = X509_get_ext_by_NID(old, NID_authority_key_identifier, -1)
+        for index in 0..<X509_get_ext_count(old) where index != omitted {
+            try check(X509_add_ext(new, X509_get_ext(old, index), -1))
+        }
     }
 
     private static func check(_ result: Int32) throws(CryptoError) {

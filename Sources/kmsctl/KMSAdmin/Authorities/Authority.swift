@@ -16,6 +16,8 @@ package struct Authority {
     package let kms: any KeyManager
     /// When all of these certificates are valid.
     package let validity: ClosedRange<Int64>
+    /// The validity of the one that expires first.
+    package let firstToEnd: ClosedRange<Int64>
     /// As `CertificateChain.issuerName` has it.
     package let subject: String
 
@@ -31,6 +33,7 @@ package struct Authority {
         let context = try ToolContext.get()
         let periods = try certificates.map { try $0.validity(in: context) }
         validity = periods.dropFirst().reduce(periods[0]) { $0.clamped(to: $1) }
+        firstToEnd = periods.min { $0.upperBound < $1.upperBound } ?? validity
         subject = try certificates[0].subjectText(in: context)
     }
 
@@ -69,14 +72,15 @@ package struct Authority {
 
     /// Returns the chain of a new certificate, which expires with the CA at the latest.
     package func issue(
-        for publicKey: [UInt8], names: [AlternativeName], purpose: Certificate.Purpose, lifetime: Int64, at now: Int64
+        for publicKey: [UInt8], names: [AlternativeName], commonName: String?, purpose: Certificate.Purpose,
+        lifetime: Int64, at now: Int64
     ) throws -> CertificateChain {
         try checkValidity(at: now)
         let context = try ToolContext.get()
         // A client's clock may be slow.
         let start = max(validity.lowerBound, now - min(300, lifetime / 10))
         // ub-common-name of RFC 5280.
-        let commonName = names.map(\.text).first { $0.utf8.count <= 64 }
+        let commonName = commonName ?? names.map(\.text).first { $0.utf8.count <= 64 }
         let draft = try CertificateDraft(
             of: PublicKey(subjectPublicKeyInfo: publicKey, in: context),
             subject: commonName.map { [.commonName($0)] } ?? [],
@@ -111,7 +115,9 @@ package struct Authority {
             }
         return CommandFailure(
             .issuance, "clients would reject a certificate from the CA \"\(name)\": \(cause)",
-            remedy: "Use another CA, or import a certificate of this one that permits it.")
+            remedy:
+                "Use another CA, or import a certificate of this one that permits it. A client can have a permitted name, and any --common-name."
+        )
     }
 }
 

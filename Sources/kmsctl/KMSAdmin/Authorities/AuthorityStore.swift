@@ -16,8 +16,7 @@ package struct AuthorityStore {
     private struct File: Codable {
         let slot: String
         let certificates: [Data]
-        /// Not every cloud tells whether it has generated a key.
-        let isOwnRoot: Bool
+
     }
 
     private let kms: any KeyManager
@@ -91,22 +90,29 @@ package struct AuthorityStore {
         }
     }
 
-    /// Whether `certify` has made its certificate, so that another such one loses no constraint.
-    package func isOwnRoot(_ authority: Authority) throws -> Bool {
-        guard kms.storesChains else { return try file(of: authority.name)?.isOwnRoot == true }
-        return try kms.hasGenerated(authority.key) && authority.certificate.isSelfSigned(in: ToolContext.get())
-    }
-
     /// Stores a new self-signed certificate.
     package func certify(_ name: String, key: Sobject, subject: [NameAttribute], lifetime: Int64) throws -> Authority {
         let context = try ToolContext.get()
-        let now = Timestamp.now.seconds
-        // A client's clock may be slow.
         let draft = try CertificateDraft(
             ofAuthority: PublicKey(subjectPublicKeyInfo: key.publicKeyInfo ?? [], in: context), subject: subject,
-            validity: now - min(3_600, lifetime / 10)...now + lifetime, in: context)
-        let certificate = try signing(as: name, key) { try $0.sign(draft, with: key, issuer: nil) }
-        return try store([certificate], of: name, key: key, isOwnRoot: true)
+            validity: Self.validity(lifetime), in: context)
+        return try selfSign(draft, of: name, key: key)
+    }
+
+    package func renew(root: Authority, lifetime: Int64) throws -> Authority {
+        let draft = try CertificateDraft(
+            renewing: root.certificate, validity: Self.validity(lifetime), in: ToolContext.get())
+        return try selfSign(draft, of: root.name, key: root.key)
+    }
+
+    private static func validity(_ lifetime: Int64) -> ClosedRange<Int64> {
+        let now = Timestamp.now.seconds
+        // A client's clock may be slow.
+        return now - min(3_600, lifetime / 10)...now + lifetime
+    }
+
+    private func selfSign(_ draft: CertificateDraft, of name: String, key: Sobject) throws -> Authority {
+        try store([signing(as: name, key) { try $0.sign(draft, with: key, issuer: nil) }], of: name, key: key)
     }
 
     /// The CSR with which another CA makes this one an intermediate.
@@ -120,14 +126,14 @@ package struct AuthorityStore {
         }
     }
 
-    package func store(_ candidates: [Certificate], of name: String, key: Sobject, isOwnRoot: Bool = false) throws
+    package func store(_ candidates: [Certificate], of name: String, key: Sobject) throws
         -> Authority
     {
         let authority = try Authority(name, key: key, among: candidates, kms)
         let certificates = authority.certificates.map(\.der)
         guard let objectName = kms.certificateName(ofKey: name) else {
             let slot = try file(of: name)?.slot ?? options.target(for: .servers).slot.label
-            let file = File(slot: slot, certificates: certificates.map { Data($0) }, isOwnRoot: isOwnRoot)
+            let file = File(slot: slot, certificates: certificates.map { Data($0) })
             try PrivateFile.makeFolder(of: path(of: name))
             try PrivateFile.replace(path(of: name), with: Array(JSONEncoder().encode(file)), mode: 0o600)
             return authority

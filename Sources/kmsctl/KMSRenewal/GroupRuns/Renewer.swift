@@ -39,7 +39,8 @@ package final class Renewer: SiteRenewer {
     /// The variables of the process that runs its renewals.
     package var inherited: [String: String] = ProcessInfo.processInfo.environment
     /// How the renewer reaches the KMS; nil if its session was given to it.
-    package private(set) var slot: Configuration.Slot?
+    private var target: Target?
+    package var slot: Configuration.Slot? { target?.slot }
     /// Nil if the KMS stores the chains.
     package let chainFolder: ChainFolder?
     private(set) var options: ConnectionOptions
@@ -80,7 +81,7 @@ package final class Renewer: SiteRenewer {
             }
         }
         try self.init(folder, session: session, rules: CertificateRules())
-        slot = target.slot
+        self.target = target
         self.options = options
     }
 
@@ -127,6 +128,7 @@ package final class Renewer: SiteRenewer {
             state: try state(ofKey: key), rules: rules,
             connect: session.get)
         job.client = acmeClient
+        if let target { job.kmsTime = target.serverTime }
         job.siteNames = chain.siteNames
         job.selector = key.shellWord
         job.recordsChecks = true

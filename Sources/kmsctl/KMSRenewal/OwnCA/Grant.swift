@@ -14,10 +14,15 @@ package struct Grant: Codable, Equatable {
     package var authority: String
     package var names: [String]
     package var isForClient: Bool
+    /// Nil for the first name.
+    package var commonName: String?
+
     /// In seconds.
     package var lifetime: Int64
     /// The digests of the site's known public keys. A key that the KMS has generated to replace one is certified too.
     package var publicKeys: [String]
+    /// Those of imported keys that no administrator has named. Only their replacements are certified.
+    package var unchosenKeys: [String]?
 
     /// Nothing revokes a certificate, so this bounds the use of a stolen key.
     package static var defaultLifetime: Int64 { 7 * 86_400 }
@@ -34,9 +39,13 @@ package struct Grant: Codable, Equatable {
         self.publicKeys = publicKeys
     }
 
-    /// The command with which an administrator grants these names.
-    package static func command(for names: [String], key: String, authority: String, isForClient: Bool) -> String {
-        let words = names + ["--key", key, "--issuer", authority] + (isForClient ? ["--client"] : [])
+    /// The command with which an administrator grants this.
+    package func command(forKey key: String) -> String {
+        var words = names + ["--key", key, "--issuer", authority]
+        if isForClient { words.append("--client") }
+        if let commonName { words += ["--common-name", commonName] }
+        if lifetime != Self.defaultLifetime { words += ["--lifetime", "\(lifetime / 60)m"] }
+        if lifetime < Self.minTimedLifetime { words.append("--force") }
         return "kmsctl site add " + words.map(\.shellWord).joined(separator: " ")
     }
 }

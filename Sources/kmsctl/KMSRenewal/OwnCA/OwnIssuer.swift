@@ -17,7 +17,9 @@ package struct OwnIssuer: Issuer {
     static func server(of authority: String) -> String { "the CA \(authority)" }
 
     package var server: String { Self.server(of: grant.authority) }
-    package var settings: [String] { [grant.authority, String(grant.lifetime), String(grant.isForClient)] }
+    package var settings: [String] {
+        [grant.authority, String(grant.lifetime), String(grant.isForClient), grant.commonName ?? ""]
+    }
 
     package func advice(on chain: CertificateChain?) -> RenewalAdvice { RenewalAdvice() }
 
@@ -27,15 +29,18 @@ package struct OwnIssuer: Issuer {
         // A command can have changed it while this order waited for its turn.
         var grant = try file.read() ?? grant
         let further = names.map(\.text).filter { !grant.names.contains($0) }
-        guard further.isEmpty else { throw refusal("the name \(Output.firstFew(further))") }
+        guard further.isEmpty else {
+            grant.names += further
+            throw refusal("the name \(Output.firstFew(further))", grant)
+        }
         let digest = try request.publicKey.sha256
         if !request.isTemporary, !grant.publicKeys.contains(digest) {
-            guard try replacesKnownKey(request.publicKey, of: grant) else { throw refusal("this key") }
+            guard try replacesKnownKey(request.publicKey, of: grant) else { throw refusal("this key", grant) }
             grant.publicKeys.append(digest)
             try file.write(grant)
         }
         let chain = try renewer.authority(grant.authority).issue(
-            for: request.publicKey, names: names,
+            for: request.publicKey, names: names, commonName: grant.commonName,
             purpose: grant.isForClient ? .clientAuthentication : .serverAuthentication,
             lifetime: grant.lifetime, at: renewer.rules.now)
         let path = directory + "/certificates/issued.crt"
@@ -53,24 +58,23 @@ package struct OwnIssuer: Issuer {
         else {
             return false
         }
+        let known = grant.publicKeys + (grant.unchosenKeys ?? [])
         guard kms.hasPagedInventory else {
-            return try versions.contains { grant.publicKeys.contains(try $0.publicKeyDigest()) }
+            return try versions.contains { known.contains(try $0.publicKeyDigest()) }
         }
         // A name can be imitated, and a rotation's link cannot.
         var earlier = version
         while let replaced = versions.first(where: { $0.kid != nil && $0.kid == earlier.links?.replaced }) {
-            if try grant.publicKeys.contains(replaced.publicKeyDigest()) { return true }
+            if try known.contains(replaced.publicKeyDigest()) { return true }
             earlier = replaced
         }
         return false
     }
 
-    private func refusal(_ what: String) -> CommandFailure {
-        let command = Grant.command(
-            for: grant.names, key: key, authority: grant.authority, isForClient: grant.isForClient)
-        return CommandFailure(
+    private func refusal(_ what: String, _ wanted: Grant) -> CommandFailure {
+        CommandFailure(
             .refused, "no administrator has chosen \(what) for the CA \"\(grant.authority)\"",
-            remedy: "Find out who has changed the site. To certify its key for the chosen names, run `\(command)`.")
+            remedy: "Find out who has changed the site. To certify it as it is, run `\(wanted.command(forKey: key))`.")
     }
 
     package func keep(names: [AlternativeName]) throws {

@@ -26,7 +26,7 @@ extension Renewer {
         } catch var failure as CommandFailure where failure.code == .notFound || failure.cause == .denied {
             failure.message = "the renewer cannot use the CA \"\(name)\": \(failure.message)"
             failure.remedy =
-                "If `kmsctl ca list` shows it, run `kmsctl renewer setup --group \(settings.group.shellWord)` as the administrator."
+                "If `kmsctl ca list` shows it, run `kmsctl renewer setup --group \(settings.group.shellWord)` as the administrator. Otherwise restore its key, or give the sites another --issuer."
             throw failure
         }
     }
@@ -34,8 +34,10 @@ extension Renewer {
     func issuer(ofKey key: String, _ chain: CertificateChain, _ recorded: SiteRecord.Issuer) throws -> OwnIssuer {
         let file = try grantFile(ofKey: key)
         if let grant = try file.read() { return OwnIssuer(key: key, grant: grant, file: file, renewer: self) }
-        let command = Grant.command(
-            for: chain.siteNames, key: key, authority: recorded.name, isForClient: recorded.isForClient)
+        var likely = Grant(of: chain, from: recorded.name, endingAt: try? authority(recorded.name).validity.upperBound)
+        likely.names = chain.siteNames
+        likely.isForClient = recorded.isForClient
+        let command = likely.command(forKey: key)
         throw CommandFailure(
             .refused, "no administrator has told this renewer to certify \(Output.firstFew(chain.siteNames))",
             remedy: "If that site and its key are yours, run `\(command)`.")
@@ -61,23 +63,36 @@ extension Renewer {
                 known[name] = .some(try store.find(name))
                 if case let authority?? = known[name] { try entry.permit(authority) }
             }
-            guard grant == nil, case let authority?? = known[name], site.chain.validity.contains(rules.now),
+            guard grant == nil else { continue }
+            // An expired certificate can be that of a site which an administrator has removed.
+            guard case let authority?? = known[name], site.chain.validity.contains(rules.now),
                 try site.chain.leaf.isIssued(by: authority.certificate, in: rules.context)
-            else { continue }
-            try file.write(Grant(of: site.chain, from: name))
+            else {
+                do { _ = try issuer(ofKey: site.key, site.chain, recorded) } catch {
+                    Output.note(
+                        "warning: \(site.title) has no valid certificate. \(CommandFailure(error).remedy ?? "")")
+                }
+                continue
+            }
+            try file.write(Grant(of: site.chain, from: name, endingAt: authority.validity.upperBound))
             Output.note("the CA \(name) goes on certifying \(site.chain.names.text)")
         }
     }
 }
 
 extension Grant {
-    fileprivate init(of chain: CertificateChain, from authority: String) {
+    /// - Parameter end: the CA's, which can have shortened the certificate.
+    fileprivate init(of chain: CertificateChain, from authority: String, endingAt end: Int64?) {
         let length = chain.expiry - chain.validity.lowerBound
-        let lifetime = length - min(300, length / 11)
+        var lifetime = length - min(300, length / 11)
+        if chain.isPlaceholder { lifetime = Self.defaultLifetime }
+        if chain.expiry == end { lifetime = max(lifetime, Self.defaultLifetime) }
         self.init(
             authority: authority, names: chain.names.map(\.text), isForClient: chain.isOnlyForClients,
             lifetime: min(max(lifetime, Self.lifetimes.lowerBound), Self.lifetimes.upperBound),
             publicKeys: [chain.publicKeyDigest])
+        let subject = NameAttribute.all(of: chain.leaf.subject)?.first
+        if isForClient, let subject, subject != .commonName(names.first ?? "") { commonName = subject.value }
     }
 }
 
@@ -87,7 +102,7 @@ extension MachineFacts {
         for name in renewer.authorityNames(ofKeys: keys) {
             do {
                 let authority = try renewer.authority(name)
-                let validity = authority.validity
+                let validity = authority.firstToEnd
                 let expiry = FleetRules.expiry(
                     ofAuthority: name, from: validity.lowerBound, to: validity.upperBound, at: renewer.rules.now)
                 if let expiry { authorities.append(expiry) }

@@ -89,8 +89,9 @@ package struct SiteAddition {
             noteKeptNames(of: existing)
             try rememberCA(of: existing)
         }
+        let isChosen = try options.key != nil || (grant != nil && fleet.kms().existing(key) == nil)
         let siteKey = try existing == nil ? create(key, group: group) : fleet.kms().signingKey(key)
-        var isChanged = try grant?.save(for: siteKey) == true
+        var isChanged = try grant?.save(for: siteKey, isChosen: isChosen, fleet.kms()) == true
         if let existing {
             if try update(existing, to: record) { isChanged = true }
         } else {
@@ -153,7 +154,9 @@ package struct SiteAddition {
             throw fleet.access.damage.first
                 ?? CommandFailure(
                     .input, "only the group's renewer can be told what a CA certifies",
-                    remedy: "Run this command as root on \(record.host).")
+                    remedy:
+                        "Run this command as root on \(record.host). If that has lost its folder, run `kmsctl renewer setup --group GROUP --replace` first."
+                )
         }
         if let site, isForClient, !site.isForClient, !site.chain.isOnlyForClients {
             throw CommandFailure(
@@ -377,6 +380,9 @@ package struct SiteAddition {
                 .refused, "kmsctl stores no certificates in this KMS",
                 remedy: "Use `kmsctl key generate` and `kmsctl cert renew --chain-file`.")
         }
+        guard try kms.existing(name) == nil || kms.chain(ofKey: name)?.isAuthority != true else {
+            throw CommandFailure(.refused, "\"\(name)\" is the key of a CA", remedy: "Choose another name with --key.")
+        }
         let certificateName = kms.certificateName(ofKey: name) ?? name
         if certificateName != name, try kms.existing(certificateName) != nil {
             throw CommandFailure(
@@ -384,10 +390,7 @@ package struct SiteAddition {
                 remedy: "Choose another name with --key, or run `kmsctl key delete \(certificateName.shellWord)`.")
         }
         if let old = try kms.existing(name) {
-            guard try kms.chain(ofKey: name)?.isAuthority != true else {
-                throw CommandFailure(
-                    .refused, "\"\(name)\" is the key of a CA", remedy: "Choose another name with --key.")
-            }
+
             guard old.groupID == group else {
                 throw CommandFailure(
                     .refused, "the key \"\(name)\" exists in another group", remedy: "Choose another name with --key.")

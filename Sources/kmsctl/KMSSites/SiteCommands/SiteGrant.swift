@@ -9,6 +9,7 @@ import KMSModel
 import KMSRenewal
 import KMSServing
 import KMSSupport
+import KMSTransport
 import OpenSSLCrypto
 
 /// The part of `kmsctl site add` that tells this machine's renewer what a CA in the KMS certifies.
@@ -18,6 +19,7 @@ package struct SiteGrant {
         package var authority: String?
         package var isForClient: Bool = false
         package var lifetime: Int64?
+        package var commonName: String?
 
         package init() {}
     }
@@ -25,6 +27,7 @@ package struct SiteGrant {
     let record: SiteRecord.Issuer
     private let old: Grant?
     private let file: GrantFile
+    private let keyChoice: ImportedKeyPolicy.Choice
     private var grant: Grant
 
     /// Checks the request, and lets the renewer sign with the CA's key.
@@ -33,6 +36,7 @@ package struct SiteGrant {
         _ fleet: FleetAccess
     ) throws {
         file = try renewer.grantFile(ofKey: key)
+        keyChoice = renewer.settings.keyPolicy.choice(forKey: key)
         let old = site == nil ? nil : try file.read()
         self.old = old
         guard let name = options.authority ?? old?.authority else {
@@ -41,24 +45,27 @@ package struct SiteGrant {
         let isForClient = options.isForClient || old?.isForClient == true
         // Anyone with a server file can have written the names of the stored chain.
         let all = ((site?.chain.issuedNames ?? []) + names).map(\.text).unique
+        grant = Grant(
+            authority: name, names: all, isForClient: isForClient,
+            lifetime: options.lifetime ?? old?.lifetime ?? Grant.defaultLifetime, publicKeys: old?.publicKeys ?? [])
+        grant.commonName = options.commonName ?? old?.commonName
+        grant.unchosenKeys = old?.unchosenKeys
         let unchosen = all.filter { !names.map(\.text).contains($0) && old?.names.contains($0) != true }
         guard unchosen.isEmpty else {
-            let command = Grant.command(for: all, key: key, authority: name, isForClient: isForClient)
+            let command = grant.command(forKey: key)
             throw CommandFailure(
                 .refused,
                 "the site also has \(Output.firstFew(unchosen)), and the CA certifies only names that you list",
                 remedy: "If it should have them, run `\(command)`. Otherwise remove the site first.")
         }
+        if old?.authority != name { try fleet.refuseWebServer() }
         let authority = try Self.permit(name, to: renewer, fleet)
         record = SiteRecord.Issuer(name: name, subject: authority.subject, isForClient: isForClient)
-        grant = Grant(
-            authority: name, names: all, isForClient: isForClient,
-            lifetime: options.lifetime ?? old?.lifetime ?? Grant.defaultLifetime, publicKeys: old?.publicKeys ?? [])
         // The CA's constraints may forbid the names, and then nothing is created. No client has this key.
         let context = renewer.rules.context
         _ = try authority.issue(
             for: PrivateKey.generateEC(.nistP256, in: context).subjectPublicKeyInfo(),
-            names: all.map(AlternativeName.init(text:)),
+            names: all.map(AlternativeName.init(text:)), commonName: grant.commonName,
             purpose: isForClient ? .clientAuthentication : .serverAuthentication, lifetime: 1, at: renewer.rules.now)
     }
 
@@ -89,11 +96,29 @@ package struct SiteGrant {
     }
 
     /// Whether the site's certificate must be replaced now.
-    var changesCertificate: Bool { old?.lifetime != grant.lifetime || old?.authority != grant.authority }
+    var changesCertificate: Bool {
+        (old?.lifetime, old?.authority, old?.commonName) != (grant.lifetime, grant.authority, grant.commonName)
+    }
 
     /// Returns whether that has changed it.
-    mutating func save(for key: Sobject) throws -> Bool {
-        grant.publicKeys = (grant.publicKeys + [try key.publicKeyDigest()]).unique
+    ///
+    /// - Parameter isChosen: whether the administrator has named the key, or this command has generated it. A server file can
+    ///   have created any other, and kept a copy.
+    mutating func save(for key: Sobject, isChosen: Bool, _ kms: any KeyManager) throws -> Bool {
+        let digest = try key.publicKeyDigest()
+        let isImported = !kms.hasGenerated(key)
+        let canBeCopied = kms.chainFolder == nil && (isImported || key.keyOps.contains(.export))
+        if isChosen || !canBeCopied || grant.publicKeys.contains(digest) {
+            grant.publicKeys = (grant.publicKeys + [digest]).unique
+        } else if isImported, keyChoice != .keep {
+            grant.unchosenKeys = ((grant.unchosenKeys ?? []) + [digest]).unique
+        } else {
+            let name = kms.name(of: key)
+            throw CommandFailure(
+                .refused,
+                "the key \"\(name)\" \(isImported ? "was imported" : "is exportable"), so copies of it can exist",
+                remedy: "If that key is yours, run `\(grant.command(forKey: name))`.")
+        }
         try file.write(grant)
         return grant != old
     }
@@ -102,6 +127,19 @@ package struct SiteGrant {
 }
 
 extension FleetAccess {
+    /// Fails on a web server, unless the KMS runs there too.
+    fileprivate func refuseWebServer() throws {
+        guard (try? Machine.local(nil, options.withoutOverrides).isInGroup) == true else { return }
+        let isOwnKMS = try options.target(for: .sites(.change, group: nil)).slot.endpoints.allSatisfy {
+            let host = try EndpointURL($0, allowsLoopbackHTTP: true).host
+            return Target.isLoopback($0) || SocketAddress("\(host):443")?.isLocal == true
+        }
+        guard !isOwnKMS else { return }
+        throw CommandFailure(
+            .refused, "as the group's renewer, this web server would sign with the CA's key",
+            remedy: "Use the KMS machine as the renewer, or another one that serves no site.")
+    }
+
     /// Makes this machine the renewer of a group that has none, and returns whether it has.
     ///
     /// - Parameter authority: a CA that must exist.
@@ -113,14 +151,7 @@ extension FleetAccess {
         let slot = try options.target(for: .sites(.change, group: nil)).slot
         let name = try kms.name(ofGroup: id) ?? slot.label
         let setup = "kmsctl renewer setup --group \(name.shellWord) --no-acme"
-        guard
-            slot.endpoints.allSatisfy(Target.isLoopback)
-                || (try? Machine.local(nil, options.withoutOverrides).isInGroup) != true
-        else {
-            throw CommandFailure(
-                .refused, "the group has no renewer, and this web server would then sign with the CA's key",
-                remedy: "Run this command on the KMS machine, or on another one that serves no site.")
-        }
+        try refuseWebServer()
         var settings = RenewerSetup.Options()
         settings.omitsACME = true
         do {

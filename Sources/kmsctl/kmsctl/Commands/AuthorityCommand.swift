@@ -51,7 +51,9 @@ struct AuthorityCommand: ParsableCommand {
                     throw CommandFailure(
                         .refused, "the CA \"\(name)\" has another type of key", remedy: "Choose another name.")
                 }
-                if old != nil, let existing = try store.find(name) {
+                let existing = old == nil ? nil : try store.find(name)
+                try authority.checkOutput(for: existing?.certificates ?? [])
+                if let existing {
                     guard certificate.csr == nil, certificate.lifetime == nil || existing.lasts(certificate.seconds),
                         commonName == nil || existing.hasCommonName(commonName)
                     else {
@@ -82,13 +84,15 @@ struct AuthorityCommand: ParsableCommand {
             try certificate.checkPlace(beside: authority)
             try authority.withStore { store, name in
                 let old = try store.get(name)
-                let isOwnRoot = try store.isOwnRoot(old)
-                guard let subject = NameAttribute.all(of: old.certificate.subject), isOwnRoot || certificate.csr != nil
-                else {
+                try authority.checkOutput(for: old.certificates)
+                if certificate.csr == nil, try old.certificate.isSelfSigned(in: ToolContext.get()) {
+                    return try authority.show(store.renew(root: old, lifetime: certificate.seconds), isChanged: true)
+                }
+                guard let subject = NameAttribute.all(of: old.certificate.subject), certificate.csr != nil else {
                     throw CommandFailure(
-                        .refused, "kmsctl has not issued the certificate of the CA \"\(name)\"",
+                        .refused, "the CA \"\(name)\" is an intermediate, which only its issuer can renew",
                         remedy:
-                            "Get a new one from its issuer, with the CSR of --csr FILE. Store it with `kmsctl ca import \(name.shellWord) --file FILE`."
+                            "Send that the CSR of --csr FILE. Store its answer with `kmsctl ca import \(name.shellWord) --file FILE`."
                     )
                 }
                 try certificate.certify(old.key, as: subject, authority, store)
@@ -108,7 +112,7 @@ struct AuthorityCommand: ParsableCommand {
                 return try store.names().map { try AuthorityView(store.get($0)) }
             }
             try Output.show(rows, asJSON: options.json) {
-                var table = Table("NAME", "SUBJECT", "EXPIRES", "SHA-256")
+                var table = Table("NAME", "SUBJECT", "EXPIRES", "SHA-256 OF ITS ROOT")
                 for row in rows { table.add(row.name, row.subject, String(row.not_after.prefix(10)), row.sha256) }
                 return table.text(empty: "There is no CA.")
             }
@@ -126,6 +130,7 @@ struct AuthorityCommand: ParsableCommand {
             try authority.checkPlace()
             try authority.withStore { store, name in
                 let found = try store.get(name)
+                try authority.checkOutput(for: found.certificates)
                 guard authority.output == nil, !authority.options.json else {
                     return try authority.show(found, isChanged: false)
                 }

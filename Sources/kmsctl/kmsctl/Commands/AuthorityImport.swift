@@ -45,6 +45,7 @@ struct AuthorityImport: ParsableCommand {
             let path = try Authority.path(of: publicKey, among: certificates)
             let current = old == nil ? nil : try store.find(name)
             try check(path, replacing: current)
+            try authority.checkOutput(for: path)
             if let current, current.certificates.map(\.der) == path.map(\.der) {
                 return try authority.show(current, isChanged: false)
             }

@@ -28,10 +28,20 @@ struct SiteAdd: ParsableCommand {
                 """)
     }
 
+    struct Name {
+        let typed: String
+        let parsed: AlternativeName
+
+        init(_ text: String) throws {
+            guard !text.contains(",") else { throw ValidationError("Separate the names with spaces.") }
+            (typed, parsed) = (text, try DomainOptions.parse(text))
+        }
+    }
+
     enum Challenge: String, WordArgument { case http, dns }
 
-    @Argument(help: ArgumentHelp("DNS names, wildcards or IP addresses.", valueName: "name"), transform: Self.parse)
-    var names: [AlternativeName]
+    @Argument(help: ArgumentHelp("DNS names, wildcards or IP addresses.", valueName: "name"), transform: Name.init)
+    var given: [Name]
     @Option(help: ArgumentHelp("Group of the web servers. Default: the only one with a renewer.", valueName: "name"))
     var group: String?
     @Option(
@@ -55,6 +65,8 @@ struct SiteAdd: ParsableCommand {
     var lifetime: DurationOption?
     @Flag(help: "With such a CA: certify a TLS client, instead of a server. The first name is its common name.")
     var client: Bool = false
+    @Option(help: ArgumentHelp("With --client: another common name, such as jane@example.com.", valueName: "text"))
+    var commonName: String?
     @OptionGroup var downgrade: DowngradeOption
     @OptionGroup var order: SiteOrderOptions
     @OptionGroup var nginx: NginxOption
@@ -69,9 +81,12 @@ struct SiteAdd: ParsableCommand {
         let csr: String?
     }
 
-    private static func parse(_ text: String) throws -> AlternativeName {
-        guard !text.contains(",") else { throw ValidationError("Separate the names with spaces.") }
-        return try DomainOptions.parse(text)
+    private var names: [AlternativeName] { given.map(\.parsed) }
+
+    /// PostgreSQL's users, unlike DNS names, can differ in case.
+    private var chosenCommonName: String? {
+        guard commonName == nil, client, let first = given.first else { return commonName }
+        return first.typed != first.parsed.text && first.typed.lowercased() == first.parsed.text ? first.typed : nil
     }
 
     func validate() throws {
@@ -81,6 +96,12 @@ struct SiteAdd: ParsableCommand {
         }
         if issuer != nil, order.csr != nil || challenge != nil || acmeServer != nil || profile != nil {
             throw ValidationError("With --issuer, omit --csr, --challenge, --profile and --acme-server.")
+        }
+        guard client || commonName == nil else { throw ValidationError("--common-name needs --client.") }
+        if client, let text = commonName ?? names.first?.text,
+            !(1...64).contains(text.unicodeScalars.count) || Output.printable(text) != text
+        {
+            throw ValidationError("A client's common name has 1 to 64 printable characters. Specify --common-name.")
         }
         if let seconds = lifetime?.seconds {
             guard Grant.lifetimes.contains(seconds) else {
@@ -136,6 +157,7 @@ struct SiteAdd: ParsableCommand {
         settings.grant.authority = issuer
         settings.grant.lifetime = lifetime?.seconds
         settings.grant.isForClient = client
+        settings.grant.commonName = chosenCommonName
         func access() throws -> FleetAccess {
             try FleetAccess(
                 for: .change, options, state: order.directory.state, site: key ?? names.first?.text ?? "", group: group)

@@ -48,6 +48,18 @@ struct AuthorityOptions: ParsableArguments {
         try PrivateFile.checkContent(of: output, isOnly: "a certificate", labels: ["CERTIFICATE"])
     }
 
+    /// Fails if the file has another CA's certificate, which its clients would stop trusting.
+    func checkOutput(for own: [Certificate]) throws {
+        guard let output, output != "-", case .file = try PrivateFile.place(of: output),
+            !PrivateFile.isMissingOrEmpty(output)
+        else { return }
+        let present = try Certificate.all(in: InputFile.read(output, what: "the output").bytes, in: ToolContext.get())
+        guard !Set(present.map(\.subjectPublicKeyInfo)).isSubset(of: own.map(\.subjectPublicKeyInfo)) else { return }
+        throw CommandFailure(
+            .refused, "\(output) has another certificate than that of the CA \"\(name)\"",
+            remedy: "Choose another file, or delete that one.")
+    }
+
     func withStore(_ body: (AuthorityStore, _ name: String) throws -> Void) throws {
         try options.connect(for: .servers).closing { kms in
             try body(AuthorityStore(kms, state: RenewerFolder.directory(directory.state), options), name)

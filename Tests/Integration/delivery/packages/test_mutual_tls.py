@@ -40,7 +40,6 @@ server {
 FAST = """[Timer]
 OnActiveSec=
 OnActiveSec=1s
-OnUnitInactiveSec=
 OnUnitInactiveSec=4s
 RandomizedDelaySec=0
 AccuracySec=1s

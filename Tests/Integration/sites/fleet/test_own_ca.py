@@ -4,12 +4,13 @@
 import json
 import re
 import shutil
+import socket
 from datetime import timedelta
 
 import pytest
 from cryptography import x509
 from cryptography.x509.oid import ExtendedKeyUsageOID
-from haproxy_service import kmsctl
+from haproxy_service import HAProxy, kmsctl
 from own_backend import backend  # noqa: F401
 from renewer_host import names_of
 from transit_admin import TransitAdmin
@@ -17,6 +18,7 @@ from transit_admin import TransitAdmin
 from advice import advised
 from certificates import HOST
 from clients.tls_client import both_versions
+from kmsd_checks.fake_clock import Clock
 from processes import clean_environment, free_port, output_of, run, wait_until
 from services.openbao import PROGRAM
 from tls_material import written
@@ -61,6 +63,7 @@ class Group:
 
     def chain(self, key: str):
         path = self.folder / f"{key}.chain"
+        path.unlink(missing_ok=True)
         self.hosts.admin("cert", "export", key, "--output", path)
         return path
 
@@ -139,7 +142,8 @@ def test_only_an_administrator_chooses_what_is_certified(own, hosts):
     chosen = grant.read_text()
     own.add(DB, "more.internal")
     grant.write_text(chosen)
-    assert "no administrator has chosen the name more.internal" in own("site", "renew", DB, code=1)
+    advice = own("site", "renew", DB, code=1)
+    assert "no administrator has chosen the name" in advice and "more.internal" in advised(advice, "kmsctl site add")
     assert "certifies only names that you list" in own.add(DB, code=1)
     own("site", "renew", DB, "--drop", "more.internal", "--force")
     assert names_of(own.stored("db-internal")) == {DB}
@@ -244,6 +248,100 @@ def test_nginx_and_a_job_get_client_certificates(own, hosts, web):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("backend", ["kmsd"], indirect=True)
+def test_one_program_is_server_and_client(own, web, request):
+    own.move_site()
+    own.add("job", "--client")
+    (web.folder / "kms_pkcs11.so").symlink_to(web.binaries.module)
+    haproxy, port, front = HAProxy(web), free_port(), free_port()
+    request.addfinalizer(haproxy.stop)
+    add, reload = ("service", "add", "haproxy", "--no-timer", "--json"), f"kill -USR2 $(cat {haproxy.pid})"
+    listener = ("--new-listener", f"--address={haproxy.port}", "--reload-command", reload)
+    server = json.loads(kmsctl(web, *add, "--site", HOST, *listener))
+    haproxy.start(server["certificate_file"], server["variables"])
+    web("sync")
+    client = json.loads(kmsctl(web, *add, "--site", "job-client"))
+    assert client["variables"] == server["variables"]
+    upstream = f"""server {{
+        listen 127.0.0.1:{port} ssl; ssl_certificate kms/{KEY}.pem; ssl_certificate_key kms/{KEY}.pem;
+        ssl_client_certificate {own.root}; ssl_verify_client on; return 200 $ssl_client_serial;
+    }}"""
+    written(web.root / "sites/upstream", upstream.encode())
+    web.nginx.stop()
+    web.nginx.start()
+    haproxy.stop()
+    relay = f"""
+listen out
+    bind 127.0.0.1:{front}
+    server nginx 127.0.0.1:{port} ssl verify none crt {client["certificate_file"]}
+backend rest"""
+    haproxy.start(server["certificate_file"], server["variables"], "\n    default_backend rest" + relay)
+    for command in ("renew", "rotate"):
+        own("site", command, "job-client")
+        web("sync")
+        serial = f"{own.stored('job-client').serial_number:X}".encode()
+        wait_until(
+            lambda serial=serial: run("curl", "-sf", f"127.0.0.1:{front}", check=False).stdout == serial, command
+        )
+        assert web.uses_kms(port=haproxy.port)
+    assert [row["state"] for row in json.loads(kmsctl(web, "service", "list", "--json"))] == ["ok", "ok"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("backend", ["kmsd"], indirect=True)
+def test_a_client_key_is_not_revoked_while_nginx_has_it_in_memory(own, web):
+    own.add("job", "--client")
+    file = web.root / "kms/job-client.pem"
+    block = f"""server {{ listen 127.0.0.1:{web.http_port};
+        location / {{ proxy_pass https://127.0.0.1:1; proxy_ssl_certificate {file}; proxy_ssl_certificate_key {file}; }}
+    }}"""
+    written(web.root / "sites/upstream", block.encode())
+    web("sync")
+    rotate = ("site", "rotate", "job-client", "--compromised", "--yes", "--wait=0s")
+    own(*rotate, code=3)
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        written(web.root / "sites/taken", f"server {{ listen 127.0.0.1:{taken.getsockname()[1]}; }}".encode())
+        web("sync", code=3)
+        assert "nothing was revoked yet" in own(*rotate, code=3)
+    web("sync")
+    own(*rotate)
+
+
+@pytest.mark.slow
+def test_a_second_certificate_can_have_another_ca(own, web):
+    own.move_site()
+    own.ca("create", "other")
+    is_rsa = "RSA" in type(web.served().public_key()).__name__
+    own.add(HOST, "--key=second", "--key-type", "P-256" if is_rsa else "RSA-2048", issuer="other")
+    block, file = web.root / "sites" / HOST, web.root / "kms/second.pem"
+    lines = f"ssl_certificate {file}; ssl_certificate_key {file}; server_name"
+    block.write_text(block.read_text().replace("server_name", lines))
+    web("sync")
+    assert x509.load_pem_x509_certificates(file.read_bytes())[0] == own.stored("second")
+
+
+@pytest.mark.slow
+def test_a_key_that_can_have_copies_must_be_named(own, hosts):
+    own.set_up("--imported-keys=keep")
+    before = own.stored(KEY)
+    advice = own.add(HOST, "--allow-downgrade", code=1)
+    assert "was imported" in advice and own.stored(KEY) == before
+    own(*advised(advice, "kmsctl site add"), "--allow-downgrade")
+    assert own.stored(KEY) != before and own.stored(KEY).public_key() == before.public_key()
+    hosts.admin("key", "generate", "db-internal", "--type=ec", "--exportable", "--group", hosts.name)
+    assert "is exportable" in own.add(DB, code=1)
+
+
+@pytest.mark.slow
+def test_a_fast_clock_gets_no_certificate(own, hosts):
+    own.add(DB)
+    before, clock = own.stored("db-internal"), Clock(own.folder / "clock")
+    clock.advance(6 * 86_400)
+    result = run(hosts.binaries.kmsctl, "renewer", "run", hosts.state, env=hosts.env | clock.environment, check=False)
+    assert "clock" in output_of(result) and own.stored("db-internal") == before
+
+
+@pytest.mark.slow
 def test_an_existing_ca_is_imported_or_signs_ours(own, tmp_path):
     def shell(script: str):
         run("bash", "-ec", script, cwd=tmp_path)
@@ -262,7 +360,12 @@ def test_an_existing_ca_is_imported_or_signs_ours(own, tmp_path):
     own.ca("import", "old", "--file", tmp_path / "root.pfx", "--passphrase-file", tmp_path / "secret")
     assert not json.loads(own.ca("import", "old", "--file", root, "--json"))["changed"]
     own.add("a.internal", "192.0.2.1", "--key-type=RSA-2048", issuer="old")
-    assert "has not issued" in own.ca("renew", "old", code=1)
+    assert "has another certificate" in own.ca("renew", "old", "--output", own.root, code=1)
+    own.ca("renew", "old", "--output", tmp_path / "renewed.crt")
+    before, after = (x509.load_pem_x509_certificate(file.read_bytes()) for file in (root, tmp_path / "renewed.crt"))
+    kept = [part for part in before.extensions if not isinstance(part.value, x509.AuthorityKeyIdentifier)]
+    assert list(after.extensions) == kept and after.not_valid_after_utc > before.not_valid_after_utc
+    verify(tmp_path / "renewed.crt", own.chain("a-internal"))
 
     advice = own.ca("create", "sub", "--csr", tmp_path / "sub.csr", "--key-type=P-256")
     shell("""
@@ -276,7 +379,9 @@ def test_an_existing_ca_is_imported_or_signs_ours(own, tmp_path):
     assert (tmp_path / "anchor.crt").read_bytes() == root.read_bytes() == own.ca("export", "sub").encode()
     assert "name constraints" in own.add("b.example.com", issuer="sub", code=6)
     own.add("b.internal", "*.b.internal", issuer="sub")
-    own.add("app_user.internal", "--client", issuer="sub")
+    own.add("app_user.internal", "--client", "--common-name=Jane Doe", issuer="sub")
+    assert own.stored("app-user-internal-client").subject.rfc4514_string() == "CN=Jane Doe"
+    assert "only its issuer can renew" in own.ca("renew", "sub", code=1)
     own.add(DB, "--key-type=P-384")
     own.hosts.admin("key", "show", "b-example-com", code=5)
 
@@ -312,7 +417,8 @@ def test_a_ca_ends_and_is_renewed(own, hosts):
 @pytest.mark.slow
 def test_the_renewer_moves_with_its_sites(own, hosts):
     own.add(DB, "--lifetime=2d")
-    own.add("batch", "--client")
+    own.add("Batch", "--client")
+    assert own.stored("batch-client").subject.rfc4514_string() == "CN=Batch"
     own.set_up("--new-account")
     hosts.renewer("site", "renew", DB)
     shutil.rmtree(own.folder / "renewer")
@@ -321,4 +427,4 @@ def test_the_renewer_moves_with_its_sites(own, hosts):
         before = own.stored(key)
         hosts.renewer("site", "renew", key)
         assert own.stored(key) != before and lifetime(own.stored(key)) == lifetime(before)
-        assert list(own.stored(key).extensions) == list(before.extensions)
+        assert list(own.stored(key).extensions) == list(before.extensions) and own.stored(key).subject == before.subject
