@@ -287,7 +287,9 @@ def test_commands_find_the_only_group(binaries, single_vault, tmp_path):
         if "kmsctl" in details["description"]:
             single_vault.ask("DELETE", f"sys/mounts/{mount}")
     admin("server", "add", "only", **plain)
-    admin("key", "generate", "found", "--type", "ec", **plain)
+    assert "add --group only" in admin("key", "generate", "found", "--type", "ec", code=2, **plain)
+    admin("key", "generate", "found", "--type", "ec", "--group", "only", **plain)
+    admin("key", "show", "found", **plain)
     assert single_vault.send("GET", "only/keys/found")[0] == 200
     assert "Existing groups" in admin("server", "add", "other", **plain)
     assert "Existing groups: only" in admin("site", "list", "--group", "olny", code=5, **plain)

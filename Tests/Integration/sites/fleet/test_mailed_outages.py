@@ -141,7 +141,7 @@ curl --fail --cacert $BAO_CACERT --data @$1.json --header "X-Vault-Token: $(cat 
 
 def add_engine_site(center):
     kms, web, ca = center.kms, center.web, center.ca
-    kms.shell(f"kmsctl key generate own --type ec {'' if center.cluster else '--group web'}")
+    kms.shell("kmsctl key generate own --type ec --group web")
     kms.shell(f"kmsctl cert request own --domain {OWN} --output own.csr")
     request = x509.load_pem_x509_csr(kms.machine.read("/root/own.csr").encode())
     web.machine.write("/etc/nginx/own.crt", pem(ca.issue(OWN, request, end=NOW + 200 * DAY)))
