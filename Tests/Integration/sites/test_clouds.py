@@ -373,7 +373,13 @@ def test_what_a_url_must_not_deploy(backend, binaries, tmp_path):
 def test_one_command_replaces_a_stolen_key(web, backend, binaries, pebble, tmp_path):
     as_admin = use_printed_policies(web, backend, printed(binaries, backend, tmp_path / "print"), tmp_path)
     name = "stolen.example.com"
-    web.add_site(name)
+    # The CA refuses to revoke another CA's certificate, and a self-signed one needs no revocation.
+    is_refused = kind(backend) == "azure"
+    pair = web.pair(name)
+    if not is_refused:
+        extensions = ("-addext", f"subjectAltName=DNS:{name}", "-addext", "basicConstraints=CA:FALSE")
+        run("openssl", "req", "-x509", "-key", pair[0], "-subj", f"/CN={name}", *extensions, "-out", pair[1])
+    web.add_site(name, pair)
     web.start()
     web.adopt(*as_admin, *web.renewal(pebble))
     web("sync", "--site", name, "--force")
@@ -386,14 +392,13 @@ def test_one_command_replaces_a_stolen_key(web, backend, binaries, pebble, tmp_p
         assert "nothing was revoked yet" in web.kmsctl(*rotate, *again, *as_admin, "--wait=0s", code=3)
         assert web.served(name).public_key() != stolen.public_key() and signs(web, reference)
         assert "--compromised" in web("status", code=2)
-        # The adopted certificate is from a CA without ACME.
-        output = web.kmsctl(*rotate, *as_admin, "--force", code=0 if again else 6)
-        assert ("revocation of serial" if again else "ask its CA to revoke it") in output
+        output = web.kmsctl(*rotate, *as_admin, "--force", code=6 * is_refused)
+        assert ("ask its CA to revoke it" if is_refused else "revocation of serial") in output
         assert pebble.status(stolen.serial_number)["Status"] == "Revoked" and not signs(web, reference)
         assert web("sync") == "" and web.status()["state"] == "ok" and web.uses_kms(name)
-        assert not again or "nothing was changed" in web.kmsctl(*rotate, *as_admin)
+        assert is_refused or "nothing was changed" in web.kmsctl(*rotate, *as_admin)
     stolen = web.served(name)
-    web.kmsctl(*rotate, "--again", *as_admin, "--force")
+    web.kmsctl(*rotate, "--again", *as_admin, "--force", code=6 * is_refused)
     assert pebble.status(stolen.serial_number)["Status"] == "Revoked"
     web.nginx.stop()
     web.nginx.start()
