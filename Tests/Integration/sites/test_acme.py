@@ -120,13 +120,12 @@ def test_renewal_information_replaces_a_revoked_certificate(site, lifetime):
     site.renew()
     first = site.stored()
     assert "unchanged" in site.renew()
-    # Another machine revokes it, so only the CA can tell.
+    # Another machine revokes it.
     shutil.copytree(site.folder / "acme", site.folder / "elsewhere")
     revoke(site, "--yes", state="elsewhere")
     assert "renewed" in site.renew() and site.stored() != first
     assert "unchanged" in site.renew() and ca.issued() == 2
-    site.cert("rollback")
-    assert "renewed" in site.renew() and site.stored() != first
+    assert "it is revoked" in site.cert("rollback", code=1)
 
 
 @pytest.mark.parametrize(("days", "code"), [(20, 0), (70, 2)])

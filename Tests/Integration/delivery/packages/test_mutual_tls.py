@@ -96,6 +96,8 @@ def test_the_timers_renew_both_sides(center):
         sed -i '1i hostssl all app 127.0.0.1/32 cert' /etc/postgresql/*/main/pg_hba.conf
         systemctl restart postgresql; kmsctl nginx sync
     """)
+    second = "kmsctl service add link --site app-client --user postgres --unit postgresql"
+    assert "service add postgresql --site app-client" in web.shell(f"! {second}")
     job = add_service(center, web, "kmsctl service add report --site app-client --user www-data")
     files = f"sslcert={job['certificate_file']} sslkey={job['key_file']} sslrootcert=/etc/internal.crt"
     psql = (

@@ -287,7 +287,6 @@ backend rest"""
     assert [row["state"] for row in json.loads(kmsctl(web, "service", "list", "--json"))] == ["ok", "ok"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("backend", ["kmsd"], indirect=True)
 def test_a_client_key_is_not_revoked_while_nginx_has_it_in_memory(own, web):
     own.add("job", "--client")
@@ -307,9 +306,10 @@ def test_a_client_key_is_not_revoked_while_nginx_has_it_in_memory(own, web):
     own(*rotate)
 
 
-@pytest.mark.slow
+@slow_with_openbao
 def test_a_second_certificate_can_have_another_ca(own, web):
     own.move_site()
+    assert "has another certificate" in own.ca("create", "other", "--output", own.root, code=1)
     own.ca("create", "other")
     is_rsa = "RSA" in type(web.served().public_key()).__name__
     own.add(HOST, "--key=second", "--key-type", "P-256" if is_rsa else "RSA-2048", issuer="other")
@@ -320,7 +320,7 @@ def test_a_second_certificate_can_have_another_ca(own, web):
     assert x509.load_pem_x509_certificates(file.read_bytes())[0] == own.stored("second")
 
 
-@pytest.mark.slow
+@slow_with_openbao
 def test_a_key_that_can_have_copies_must_be_named(own, hosts):
     own.set_up("--imported-keys=keep")
     before = own.stored(KEY)
