@@ -45,9 +45,10 @@ def test_a_web_server_only_signs(place):
 
 def test_the_key_of_the_ca_has_its_own_group():
     page = page_file("agents.md")
-    keys = {command.split()[3]: groups(command) for command in commands(page, "key import|key generate")}
-    (own,) = keys.pop("ca")
-    assert keys and [own] not in keys.values()
+    # A CA's group has its name.
+    (own,) = (command.split()[3] for command in commands(page, "ca create"))
+    keys = [groups(command) for command in commands(page, "key import|key generate")]
+    assert keys and [own] not in keys
     # Only the agent for short-lived certificates needs the CA.
     members = [(path.name, grant) for path in PAGES + SCRIPTS for grant in grants(path) if grant.split("=")[0] == own]
     assert members == [("agents.md", f"{own}=SIGN")]
