@@ -102,6 +102,8 @@ ELSEWHERE += ("cert renew", "cert list", "cert export", "cert rollback", "cert r
 ELSEWHERE += ("service",)
 # These need a CA too. sites/fleet runs them through the proxy.
 ELSEWHERE += ("renewer", "site add", "site renew", "site rotate", "site remove")
+# test_dsm_permissions.py runs these through the proxy.
+ELSEWHERE += ("ca",)
 # This one finds its site as `site renew` does, and then asks only the CA.
 ELSEWHERE += ("site caa",)
 # These only select the key.

@@ -91,8 +91,17 @@ def test_the_mock_lets_no_user_sign(shell, dsm):
     assert "403" in shell("kmsctl cert request p256-key --domain a.example", fails=True)
 
 
+def test_an_own_ca(shell):
+    shell("""
+        kmsctl ca create own --output own.crt; kmsctl ca renew own --output renewed.crt
+        kmsctl ca import own --file own.crt; kmsctl ca export own | cmp - own.crt
+        openssl verify -check_ss_sig -CAfile renewed.crt renewed.crt
+    """)
+    assert "CN = own" in shell("kmsctl ca list")
+
+
 def test_short_lived_keys(shell, kms, tmp_path):
-    shell(code_block("agents.md", "-keyout ca.key").partition("shred")[0])
+    shell(code_block("agents.md", "ca create example-ca").splitlines()[0])
     recipe = code_block("agents.md", "agent ephemeral").replace("/etc/kms-pkcs11/", "").replace("/run/", f"{tmp_path}/")
     before, plugin, after = re.split("kmsctl (plugin install.*)", recipe.replace("--group www-data", "--allow-disk"))
     shell(before)

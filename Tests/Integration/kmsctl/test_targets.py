@@ -59,6 +59,11 @@ COMMANDS = {
     "site renew": "a.example --state {folder}/renewer",
     "status": "--state {folder}/renewer",
     "site remove": "a.example --yes",
+    "ca create": "c",
+    "ca import": "c --file {folder}/ca.pem",
+    "ca renew": "c",
+    "ca list": "",
+    "ca export": "c",
     "key import": "k --file {folder}/client.pem",
     "key generate": "k --type ec",
     "key list": "",
@@ -100,7 +105,7 @@ COMMANDS = {
 OFFLINE_COMMANDS = {"config check", "help", "nginx remove"}
 # These need an NGINX with sites, and resolve their target as `agent deploy` does. sites/adoption runs them.
 OFFLINE_COMMANDS |= {"nginx adopt", "nginx check", "nginx status", "nginx sync", "nginx delete-key-files"}
-OFFLINE_COMMANDS |= {"nginx blocks", "service add", "service list", "service remove"}
+OFFLINE_COMMANDS |= {"nginx blocks", "service add", "service list", "service remove", "service pause", "service resume"}
 # It has only the endpoint and the credential that `renewer setup` has saved.
 OFFLINE_COMMANDS |= {"renewer run"}
 FOR_EVERY_BACKEND = {name for name in COMMANDS if name.startswith(("key", "cert", "agent", "doctor", "site"))}
