@@ -22,6 +22,8 @@ package struct Authority {
     package let subject: String
 
     package var certificate: Certificate { certificates[0] }
+    /// The last of them.
+    package var root: Certificate { certificates[certificates.count - 1] }
 
     /// - Parameter candidates: the key's certificate, its issuers, and any others.
     /// - Throws: unless clients would accept the certificates that it issues now.
@@ -63,7 +65,7 @@ package struct Authority {
     }
 
     /// What its clients must trust.
-    package func anchor() throws -> [UInt8] { try certificates[certificates.count - 1].pem() }
+    package func anchor() throws -> [UInt8] { try root.pem() }
 
     /// Fails unless this credential signs with its key.
     package func testSignature() throws {
@@ -87,8 +89,8 @@ package struct Authority {
             names: names, usages: [.digitalSignature], purposes: [purpose.oid],
             validity: start...min(validity.upperBound, now + lifetime), issuer: certificate, in: context)
         let leaf = try kms.inGroup(ofAuthority: name) { try kms.sign(draft, with: key, issuer: certificate) }
-        let top = certificates[certificates.count - 1]
-        if let objection = try leaf.objection(trusting: top, through: certificates, for: purpose, in: context) {
+
+        if let objection = try leaf.objection(trusting: root, through: certificates, for: purpose, in: context) {
             throw rejection(objection, of: names)
         }
         return try CertificateChain(leaf, candidates: certificates)

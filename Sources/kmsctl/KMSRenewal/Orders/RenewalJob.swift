@@ -200,10 +200,11 @@ package struct RenewalJob {
         var failure = failures[0]
         // An account that could not ask may still be the right one.
         if failures.contains(where: { $0.cause != .refusedRevocation }) { failure.cause = nil }
-        if let selector { failure.remedy = Self.revocationRemedy(for: chain, ofSite: selector) }
-        if case let file = state.unstoredFile(of: chain), selector != nil, Path.isTaken(file) {
-            failure.remedy = "It is in \(file), so ask its CA to revoke it."
-        }
+        guard let selector else { throw failure }
+        let file = state.unstoredFile(of: chain)
+        failure.remedy =
+            Path.isTaken(file)
+            ? "It is in \(file), so ask its CA to revoke it." : Self.revocationRemedy(for: chain, ofSite: selector)
         throw failure
     }
 

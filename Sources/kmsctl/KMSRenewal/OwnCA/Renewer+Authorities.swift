@@ -33,14 +33,19 @@ extension Renewer {
 
     func issuer(ofKey key: String, _ chain: CertificateChain, _ recorded: SiteRecord.Issuer) throws -> OwnIssuer {
         let file = try grantFile(ofKey: key)
-        if let grant = try file.read() { return OwnIssuer(key: key, grant: grant, file: file, renewer: self) }
+        guard let grant = try file.read() else {
+            throw CommandFailure(
+                .refused, "no administrator has told this renewer to certify \(Output.firstFew(chain.siteNames))",
+                remedy: grantAdvice(forKey: key, chain, recorded))
+        }
+        return OwnIssuer(key: key, grant: grant, file: file, renewer: self)
+    }
+
+    private func grantAdvice(forKey key: String, _ chain: CertificateChain, _ recorded: SiteRecord.Issuer) -> String {
         var likely = Grant(of: chain, from: recorded.name, endingAt: try? authority(recorded.name).validity.upperBound)
         likely.names = chain.siteNames
         likely.isForClient = recorded.isForClient
-        let command = likely.command(forKey: key)
-        throw CommandFailure(
-            .refused, "no administrator has told this renewer to certify \(Output.firstFew(chain.siteNames))",
-            remedy: "If that site and its key are yours, run `\(command)`.")
+        return "If that site and its key are yours, run `\(likely.command(forKey: key))`."
     }
 
     /// The CAs of those of these sites that an administrator has granted.
@@ -68,10 +73,8 @@ extension Renewer {
             guard case let authority?? = known[name], site.chain.validity.contains(rules.now),
                 try site.chain.leaf.isIssued(by: authority.certificate, in: rules.context)
             else {
-                do { _ = try issuer(ofKey: site.key, site.chain, recorded) } catch {
-                    Output.note(
-                        "warning: \(site.title) has no valid certificate. \(CommandFailure(error).remedy ?? "")")
-                }
+                let advice = grantAdvice(forKey: site.key, site.chain, recorded)
+                Output.note("warning: \(site.title) has no valid certificate. \(advice)")
                 continue
             }
             try file.write(Grant(of: site.chain, from: name, endingAt: authority.validity.upperBound))

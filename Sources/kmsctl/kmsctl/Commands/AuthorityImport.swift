@@ -80,8 +80,8 @@ struct AuthorityImport: ParsableCommand {
                 .data, "a certificate in \(file) is not valid now", remedy: "Check its dates, and the clock.")
         }
         guard let current else { return }
-        let anchor = current.certificates[current.certificates.count - 1]
-        let keepsAnchor = path.contains { $0.subjectPublicKeyInfo == anchor.subjectPublicKeyInfo }
+
+        let keepsAnchor = path.contains { $0.subjectPublicKeyInfo == current.root.subjectPublicKeyInfo }
         guard try keepsAnchor && own.subjectText(in: context) == current.subject else {
             throw CommandFailure(
                 .refused, "the CA's clients would reject a chain with this subject or root",

@@ -20,7 +20,7 @@ struct AuthorityView: Encodable {
         name = authority.name
         subject = authority.subject
         not_after = Timestamp(seconds: authority.validity.upperBound).rfc3339
-        sha256 = try authority.certificates.last?.der.sha256 ?? ""
+        sha256 = try authority.root.der.sha256
         certificate = String(decoding: try authority.anchor(), as: UTF8.self)
     }
 }
