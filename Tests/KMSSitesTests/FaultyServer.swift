@@ -8,6 +8,7 @@ import KMSHealth
 import KMSModel
 import KMSNginx
 import KMSServing
+import KMSSites
 import KMSSupport
 import OpenSSLCrypto
 import TestSupport
@@ -115,6 +116,9 @@ final class FaultyServer: ServerControl {
     @discardableResult
     func sync(_ options: SiteSync.Options = SiteSync.Options()) throws -> SiteSync.Outcome {
         let machine = try machine()
+        guard checksSchedule || !options.checksListeners else {
+            return try #require(try RenewingSync(machine, options) { try machine.syncedSites() }.run().outcomes.first)
+        }
         let sync = SiteSync(machine, options: options)
         if checksSchedule { sync.observer.timers = Timers() }
         return try #require(try sync.run(machine.syncedSites()).first)

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
+import KMSRenewal
 import KMSServing
+import KMSSites
 import TestSupport
 import Testing
 
@@ -8,10 +10,11 @@ struct KeyMoveTests {
     private func move(_ web: SimulatedServer, to key: String) throws {
 
         var options = SiteSync.Options()
-        options.renewal.newKey = key
+        var request = Renewal.Options()
+        request.newKey = key
         options.checksAll = true
         let machine = try web.machine()
-        let outcomes = try SiteSync(machine, options: options).run(machine.syncedSites())
+        let outcomes = try RenewingSync(machine, options, request: request) { try machine.syncedSites() }.run().outcomes
         if let failure = outcomes.first?.failure { throw failure }
     }
 

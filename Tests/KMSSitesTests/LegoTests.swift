@@ -6,6 +6,7 @@ import KMSChains
 import KMSModel
 import KMSRenewal
 import KMSServing
+import KMSSites
 import KMSSupport
 import OpenSSLCrypto
 import TestSupport
@@ -176,7 +177,7 @@ struct LegoTests {
         }
         web.clock.advance(days: 70)
         let machine = try Machine(web.nginx(), host)
-        _ = try SiteSync(machine, options: SiteSync.Options()).run(machine.syncedSites())
+        _ = try RenewingSync(machine, SiteSync.Options()) { try machine.syncedSites() }.run()
         #expect(["A", "B", "C", "C_FILE", "D", "E"].map { variables[$0] } == ["shared", "own", nil, "own", nil, nil])
         try folder.write("LEGO_OPTIONS=--http\n", to: "nginx-sync.d/WWW.example.com.conf")
         web.clock.advance(days: 70)

@@ -8,6 +8,7 @@ import KMSNginx
 import KMSRenewal
 import KMSServices
 import KMSServing
+import KMSSites
 import KMSSupport
 import OpenSSLCrypto
 import TestSupport
@@ -54,6 +55,8 @@ final class SimulatedServer {
     let ca: TestCA
     /// Called before and after each request to NGINX or the CA.
     private(set) var onCall: () -> Void = {}
+    /// Called while the CA works on an order.
+    var onOrder: () throws -> Void = {}
     /// Another program that serves the site, and whether kmsctl finds NGINX beside it.
     var program: SimulatedProgram?
     var hasNginx = true
@@ -210,9 +213,7 @@ final class SimulatedServer {
 
     func syncAll(_ reporting: ReportingKMS? = nil) throws -> SiteSync {
         let machine = try machine(reporting)
-        let sync = SiteSync(machine, options: SiteSync.Options())
-        _ = try sync.run(machine.syncedSites())
-        return sync
+        return try RenewingSync(machine, SiteSync.Options()) { try machine.syncedSites() }.run()
     }
 
     /// Returns nil if no server has the site.
@@ -337,6 +338,7 @@ extension SimulatedServer: Issuer {
     func order(_ request: CSR, for names: [AlternativeName], in directory: String) throws -> Validation {
         onCall()
         defer { onCall() }
+        try onOrder()
         guard isCAUp else { throw CommandFailure(.issuance, "the CA is down") }
         guard failingNames.isDisjoint(with: names.map(\.text)) else {
             throw CommandFailure(.issuance, "the challenge has failed")

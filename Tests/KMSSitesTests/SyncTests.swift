@@ -7,6 +7,7 @@ import KMSFleet
 import KMSModel
 import KMSNginx
 import KMSServing
+import KMSSites
 import KMSSupport
 import OpenSSLCrypto
 import TestSupport
@@ -148,12 +149,38 @@ struct SyncTests {
         let files = server.web.files
         let machine = try server.machine()
         #expect(
-            try SiteSync(machine, options: .init()).plan(machine.installations).map(\.steps) == [[.renew, .deploy]])
+            try RenewingSync(machine, .init()) { machine.installations }.plan().map(\.steps) == [[.renew, .deploy]])
         #expect(server.web.files == files)
         try server.sync(.deployment)
         #expect(server.web.orders == 0)
         try server.sync()
         #expect(server.web.orders == 1)
+    }
+
+    @Test func anOrderLeavesTheMachineToOtherCommands() throws {
+        let web = try SimulatedServer(.adoptedWithRenewal, isListed: true)
+        var locks: [Bool] = []
+        web.onOrder = { [folder = web.path("")] in locks.append(DirectoryLock.isHeld(folder, file: ".kmsctl.lock")) }
+        web.clock.advance(days: 61)
+        let old = web.loaded?.serial
+        #expect(try web.sync()?.completed == .deploy && web.loaded?.serial != old)
+        #expect(locks == [false])
+    }
+
+    @Test func aSiteThatIsRemovedDuringAnotherOrderGetsNone() throws {
+        let admin = try SimulatedOperator(sites: ["a", "b"])
+        admin.useSelfRenewal()
+        try admin.adopt()
+        let web = admin.web
+        let before = web.orders
+        web.onOrder = { [unowned web] in
+            var list = try SiteList(web.nginx())
+            list.sites.removeAll()
+            try list.save(web.nginx(), in: FileTransaction())
+        }
+        web.clock.advance(days: 80)
+        _ = try web.syncAll()
+        #expect(web.orders == before + 1)
     }
 
     @Test func theReportAndTheMetricsShowTheResult() throws {

@@ -62,7 +62,7 @@ package final class ProgramServer: Server {
                 hosts: [service.host], slot: service.slot, key: leader?.key ?? service.key,
                 store: leader?.store ?? ChainStore(file: service.chainFile))
             site.store?.downloads = programs.downloads
-            if let leader { site.needsStoredChain = leader.needsStoredChain || leader.isRenewedBySync }
+            if let leader { site.needsStoredChain = leader.needsStoredChain || leader.isSelfRenewed }
             var installed = InstalledSite(
                 service.name, of: site, at: name, origin: .added, certificateFile: service.file, keyFile: service.file)
             installed.isFollower = leader != nil

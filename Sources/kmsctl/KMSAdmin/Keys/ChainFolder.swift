@@ -74,16 +74,12 @@ extension KeyManager {
         guard !remedies.offersRotation else { return try rotate(key: name) }
         var newest = try key(name)
         if let successor = try successor(ofKey: name) { newest = successor }
-        return try generateSiteKey(named: successorName(of: newest), like: newest)
-    }
-
-    package func generateSiteKey(named name: String, like model: Sobject) throws -> Sobject {
         var request = SobjectRequest()
-        request.name = name
-        request.objType = model.objType
-        request.ellipticCurve = model.ellipticCurve
-        request.keySize = model.objType == .ec ? nil : model.keySize
-        request.groupID = model.groupID
+        request.name = successorName(of: newest)
+        request.objType = newest.objType
+        request.ellipticCurve = newest.ellipticCurve
+        request.keySize = newest.objType == .ec ? nil : newest.keySize
+        request.groupID = newest.groupID
         request.keyOps = siteKeyOperations
         return try generate(request)
     }

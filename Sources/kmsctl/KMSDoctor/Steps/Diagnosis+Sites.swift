@@ -104,7 +104,7 @@ extension Diagnosis {
         judge { facts in
             if let run { facts.add(run) }
             for site in sites {
-                if site.isRenewedBySync {
+                if site.isSelfRenewed {
                     guard let summary = check.run(for: site, into: &facts) else { continue }
                     passed[summary, default: []].append(site.title)
                 } else if site.isManaged {

@@ -108,7 +108,7 @@ struct ChallengeUpdate {
         guard !renewers.isEmpty || !challenge.installed.nameDirectories.isEmpty else {
             return plan.blocks.isEmpty ? nil : plan
         }
-        let followed = server.inventory.sites.filter { $0.isManaged && !$0.isRenewedBySync }
+        let followed = server.inventory.sites.filter { $0.isManaged && !$0.isSelfRenewed }
         let servedKeys = Set(followed.filter { server.inventory.uses.contains($0.certificateFile) }.map(\.key))
         let files = Dictionary(grouping: followed, by: \.key)
         let foreignNames = namesWithOtherCertificates(besides: followed)

@@ -17,7 +17,7 @@ extension InstalledSite {
         let chainFile = entry.renewal == nil ? entry.chainURL : "\(directory)/\(entry.chainFile)"
         var site = Site(hosts: entry.hosts, slot: entry.slot, key: entry.key, store: ChainStore(file: chainFile))
         site.needsStoredChain = entry.needsStoredChain
-        if let renewal = entry.renewal { site.renewedBy = .sync(renewal) }
+        if let renewal = entry.renewal { site.renewedBy = .thisServer(renewal) }
         self.init(
             name ?? entry.name, of: site, origin: .adopted(isVerified: !entry.isPending),
             certificateFile: certificateFile ?? "\(directory)/\(entry.combinedFile)",

@@ -61,7 +61,7 @@ struct BlockRules {
     func withoutBlock() -> Difference {
         let removal =
             switch site.origin {
-            case .adopted where site.isRenewedBySync: "run `kmsctl site remove \(rules.siteArgument)`"
+            case .adopted where site.isSelfRenewed: "run `kmsctl site remove \(rules.siteArgument)`"
             case .adopted: "run `kmsctl nginx remove \((site.entry?.name ?? site.name).shellWord)\(seen.option)`"
             case .container: "remove it from KMS_NGINX_SITES"
             default: "delete that file"

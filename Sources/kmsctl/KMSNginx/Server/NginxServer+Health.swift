@@ -45,7 +45,7 @@ extension NginxServer {
         if isThorough { own.probeLoaders(inventory) }
         if usesKMS, let settings = try? ModuleSettings.load() { own.probeSettings(settings, nginx.configuration) }
         facts.servers += own.findings(at: observer.host.rules.now)
-        let renewed = statuses.filter { $0.site.isRenewedBySync && !$0.hasOwnFailure }
+        let renewed = statuses.filter { $0.site.isSelfRenewed && !$0.hasOwnFailure }
         guard !renewed.isEmpty else { return }
         let check = RenewalCheck(nginx, observer.host)
         for status in renewed {

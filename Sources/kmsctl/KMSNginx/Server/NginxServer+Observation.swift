@@ -43,7 +43,7 @@ extension NginxServer {
             guard !blocks.isEmpty else { continue }
             let blockKeys = blocks.flatMap(\.keys).map { uses.configuration.resolve($0).realPath }
             if site.entry?.hadEngineKey == true { return .original(edit.source) }
-            if site.isRenewedBySync || !keys.isDisjoint(with: blockKeys) { return .original(edit.source) }
+            if site.isSelfRenewed || !keys.isDisjoint(with: blockKeys) { return .original(edit.source) }
         }
         if uses.keyFiles.contains(site.keyFile), uses.files.contains(site.certificateFile) { return .ownFiles }
         if let edit = edits.first(where: { $0.isOfKey && uses.keyFiles.contains($0.source.realPath) }) {

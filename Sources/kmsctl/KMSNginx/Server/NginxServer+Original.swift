@@ -16,7 +16,7 @@ extension NginxServer {
             guard PrivateFile.exists(edit.source), !nginx.owns(edit.source) else { continue }
             let isKnown =
                 edit.certificateDigest != nil && SiteList.Edit.digest(ofFile: edit.source) == edit.certificateDigest
-            let replacesLostFile = seen.installed == nil && !site.isRenewedBySync && !site.needsStoredChain
+            let replacesLostFile = seen.installed == nil && !site.isSelfRenewed && !site.needsStoredChain
             guard !isKnown || replacesLostFile else { continue }
             let found = judge(edit, of: site, seen, observer)
             if case .unchanged = found { continue }
@@ -66,7 +66,7 @@ extension NginxServer {
         _ chain: CertificateChain, of site: InstalledSite, _ seen: Observation, _ observer: Observer
     ) -> Bool {
         guard let stored = seen.storedChain else { return false }
-        if stored.leaf.der == chain.leaf.der { return site.isRenewedBySync }
+        if stored.leaf.der == chain.leaf.der { return site.isSelfRenewed }
         if stored.isNewer(than: chain) { return true }
         guard let slot = observer.slot(of: site), let key = site.key, let store = site.store else { return false }
         // Without the history, a deployment could undo a rollback. The next run tries again.

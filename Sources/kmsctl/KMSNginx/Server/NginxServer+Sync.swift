@@ -56,14 +56,6 @@ extension NginxServer {
         try list.save(nginx, in: FileTransaction())
     }
 
-    package func renewalJob(for site: InstalledSite, by observer: Observer, connect: @escaping Connect) throws
-        -> RenewalJob
-    {
-        let jobs = self.jobs ?? LocalJobs(nginx, observer.host)
-        self.jobs = jobs
-        return try jobs.job(for: site, connect: connect)
-    }
-
     // MARK: Moves to another key
 
     package func alternative(toMoving site: InstalledSite) -> String? {
@@ -83,7 +75,7 @@ extension NginxServer {
                 ". Once no server uses the old one, run as the administrator: kmsctl key disable \(old.shellWord)"
             Output.note(
                 "\(site.name) now uses the key \"\(site.key ?? "")\" instead of \"\(old)\""
-                    + (sync.options.renewal.newKey == nil ? "" : advice))
+                    + (sync.options.move != nil || site.isSelfRenewed ? advice : ""))
         }
     }
 
@@ -101,7 +93,7 @@ extension NginxServer {
             guard let index = positions[status.site.name], let name = status.observation.keyName else { continue }
             oldKeys[status.site.name] = list.sites[index].key
             list.sites[index].key = name
-            guard status.site.isRenewedBySync else { continue }
+            guard status.site.isSelfRenewed else { continue }
             try status.site.renewalState.move(to: InstalledSite(list.sites[index], in: nginx.directory).renewalState)
         }
         try list.save(nginx, in: FileTransaction())

@@ -15,8 +15,7 @@ package final class NginxServer: Server {
     private(set) lazy var challengeTest: ChallengeTest = ChallengeTest(nginx, challenge)
     /// What it has answered in this run, by thumbprint.
     var challenges: [String: ServerReport.Challenges] = [:]
-    /// The jobs of the sites that sync renews.
-    package var jobs: LocalJobs?
+
     private(set) lazy var hasSiteList: Bool = PrivateFile.exists(SiteList.path(nginx))
     let credentialFile: String? = PrivateFile.exists(ModuleSettings.keyFile) ? ModuleSettings.keyFile : nil
     private(set) lazy var hasOtherSettings: Bool = (try? ModuleSettings.isOutdated(in: nginx)) == true

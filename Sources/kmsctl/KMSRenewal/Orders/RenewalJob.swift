@@ -32,8 +32,8 @@ package struct RenewalJob {
     package var siteNames: [String]?
     /// The arguments with which a `site` command selects its site; nil for a key without a site.
     package var selector: String?
-    /// Whether each run notes its time, for a planner that reads no history.
-    var recordsChecks: Bool = false
+    /// Whether each run notes its time, by which the renewer plans the next one.
+    package var recordsChecks: Bool = false
     /// Without it, any key gets a certificate.
     var keyRule: ImportedKeyRule?
     package var stolenKeyRemedy: String = "Replace it: see \"A stolen key\" in emergencies.md."

@@ -3,7 +3,7 @@ import KMSAdmin
 import KMSChains
 import OpenSSLCrypto
 
-/// Whether a site gets a new certificate now. Sync, the renewer and every command decide it here.
+/// Whether a site gets a new certificate now. The renewer, status and every command decide it here.
 package enum RenewalNeed: Equatable, Sendable {
     package enum Reason: Sendable { case forced, noCertificate, revoked, newKey, newNames, newCA, due }
 
@@ -43,6 +43,14 @@ package enum RenewalNeed: Equatable, Sendable {
         if facts.hasOtherCA { return .order(.newCA) }
         if renewalTime <= facts.now { return .order(.due) }
         return facts.hasStaleAdvice || facts.hasFailedCheck ? .askCA : .nothing
+    }
+
+    var turn: RenewalTask.Turn {
+        switch self {
+        case .order, .blocked: .now
+        case .askCA: .routine
+        case .nothing: .never
+        }
     }
 
     package var isOrder: Bool {
@@ -86,6 +94,9 @@ extension RenewalNeed.Facts {
 }
 
 extension CertificateChain {
+    /// Whether its site still lacks its first certificate, or a name.
+    package var awaitsCertificate: Bool { isPlaceholder || notes.site?.wantedNames != nil }
+
     /// Whether a site with a self-signed certificate was handed to the renewer. A rollback to it is deliberate.
     package var awaitsFirstOrder: Bool { isSelfSigned && notes.site?.renewal == .renewer && notes.isRestored != true }
 

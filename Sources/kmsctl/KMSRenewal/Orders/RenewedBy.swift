@@ -5,8 +5,8 @@ import KMSFleet
 
 /// What obtains a site's next certificate.
 package enum RenewedBy {
-    /// This machine's `kmsctl nginx sync`.
-    case sync(SiteRenewal)
+    /// This web server, for itself.
+    case thisServer(SiteRenewal)
     /// The group's renewer, which can be this machine. It is nil if the group has lost it.
     case renewer(RenewerRecord?)
     /// Another web server, which keeps the certificates to itself.
@@ -20,17 +20,17 @@ package enum RenewedBy {
     ///   - record: what is stored with the site's chain.
     package init(local: RenewedBy = .unknown, record: SiteRecord?, renewer: RenewerRecord?) {
         switch (local, record?.renewal) {
-        case (.sync, _), (_, nil): self = local
+        case (.thisServer, _), (_, nil): self = local
         case (_, .renewer?): self = .renewer(renewer)
         case (_, .server?): self = .server(name: record?.adoptedBy)
         case (_, .manual?): self = .manual
         }
     }
 
-    /// Whether sync or a renewer has taken the site from any other ACME client.
+    /// Whether kmsctl has taken the site from any other ACME client.
     package var hasTakenOver: Bool {
         switch self {
-        case .sync, .renewer(.some): true
+        case .thisServer, .renewer(.some): true
         case .renewer(nil), .server, .manual, .unknown: false
         }
     }
@@ -38,7 +38,7 @@ package enum RenewedBy {
     /// The sentence that says where a command for the site's CA works.
     package var place: String {
         switch self {
-        case .sync: "Run this command as root on this machine."
+        case .thisServer: "Run this command as root on this machine."
         case .renewer(let record?): "Run this command as root on the renewer, \(record.host)."
         case .renewer(nil): "Its group has no renewer. Run `kmsctl renewer setup` on one machine."
         case .server(let name): "Run this command as root on the web server \(name ?? "that adopted it")."

@@ -100,7 +100,7 @@ package struct InstalledSite {
     /// Whether its certificate came from the operator's file, and not from a store.
     package var servesOriginal: Bool {
         guard hasCombinedFile else { return true }
-        guard let originalFingerprint, !site.isRenewedBySync else { return false }
+        guard let originalFingerprint, !site.isSelfRenewed else { return false }
         return (try? CertificateChain(file: certificateFile))?.fingerprint == originalFingerprint
     }
 
@@ -114,12 +114,12 @@ package struct InstalledSite {
         get throws {
             try RenewalState(
                 directory: site.stateDirectory, key: site.key ?? name,
-                scope: [site.isRenewedBySync ? site.slot : nil, site.store?.chainFile])
+                scope: [site.isSelfRenewed ? site.slot : nil, site.store?.chainFile])
         }
     }
 
-    /// The error for a renewal option that sync cannot apply to it.
-    package var notRenewedBySync: CommandFailure {
+    /// The error for an option that needs self-renewal.
+    package var notSelfRenewed: CommandFailure {
         let remedy =
             if site.followsURL {
                 "It follows a published chain. Renew it on the server that publishes it."

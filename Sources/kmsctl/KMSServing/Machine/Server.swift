@@ -58,8 +58,7 @@ package protocol Server: AnyObject {
     func probeUpkeep(of statuses: [SiteStatus], by observer: Observer, isThorough: Bool, into facts: inout MachineFacts)
     /// Tests whether it would start again, unless `last` still holds. Returns nil if it has no such test.
     func testStart(after last: SyncState.Pass?, hasJustPassed: Bool, at now: Int64) throws -> SyncState.Pass?
-    /// The job of a site that sync renews.
-    func renewalJob(for site: InstalledSite, by observer: Observer, connect: @escaping Connect) throws -> RenewalJob
+
     /// What the operator does instead of moving the site to another key; nil if sync can move it.
     func alternative(toMoving site: InstalledSite) -> String?
     /// Follows the group's renewer, after all sites' steps.
@@ -86,12 +85,6 @@ extension Server {
     package func followGroup(in sync: SiteSync) {}
     package func plannedFiles(_ observer: Observer) throws -> [String] { [] }
     package func complete(_ report: inout ServerReport, for slot: SlotView, by observer: Observer) {}
-
-    package func renewalJob(for site: InstalledSite, by observer: Observer, connect: @escaping Connect) throws
-        -> RenewalJob
-    {
-        throw site.notRenewedBySync
-    }
 
     package func alternative(toMoving site: InstalledSite) -> String? { KeyMove.unmanagedRemedy }
 }

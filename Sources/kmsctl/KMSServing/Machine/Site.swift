@@ -27,13 +27,13 @@ package struct Site {
         self.store = store
     }
 
-    package var isRenewedBySync: Bool { renewal != nil }
+    package var isSelfRenewed: Bool { renewal != nil }
     package var followsURL: Bool { store?.isRemote == true }
     /// Whether it gets its certificates only from a store that another machine fills.
     package var followsStore: Bool { store != nil && needsStoredChain }
 
     package var renewal: SiteRenewal? {
-        if case .sync(let settings) = renewedBy { settings } else { nil }
+        if case .thisServer(let settings) = renewedBy { settings } else { nil }
     }
 
     /// The directory of its ACME account and of the revocations.

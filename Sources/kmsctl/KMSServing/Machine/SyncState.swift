@@ -33,14 +33,21 @@ package final class SyncState: Codable {
         package let code: CommandFailure.Code
         package let message: String
         package let remedy: String?
+
+        init(at step: SiteStep, _ failure: CommandFailure) {
+            self.step = step
+            code = failure.code
+            message = failure.message
+            remedy = failure.remedy
+        }
     }
 
     package struct Entry: Codable {
         package var server: String?
         /// Nil unless it is managed.
         var name: String?
-        var checkedAtCA: Int64 = 0
-        var caOutageStart: Int64?
+
+        package var caOutageStart: Int64?
         /// The step that failed in the last run.
         package var failure: Failure?
         /// The fingerprint of the installed certificate at the last full check.
@@ -173,6 +180,6 @@ package final class SyncState: Codable {
         deployment.state = entry.state.flatMap(FindingKind.init)
         let renewal = RunMetrics(
             "kms_renewal", key: site.name, isSuccess: !entry.hasRenewalFailed, validity: entry.storedValidity)
-        return site.isRenewedBySync ? [deployment, renewal] : [deployment]
+        return site.isSelfRenewed ? [deployment, renewal] : [deployment]
     }
 }

@@ -94,7 +94,7 @@ extension Observer {
         // A renewer that publishes its chains has no record in the KMS.
         if site.followsURL, record.renewal == .renewer { return }
         if let name = site.adoptedBy, name == record.adoptedBy {
-            record.renewal = record.renewal.corrected(isSelfRenewed: site.isRenewedBySync)
+            record.renewal = record.renewal.corrected(isSelfRenewed: site.isSelfRenewed)
         }
         var renewer: RenewerRecord?
         do {
@@ -124,13 +124,13 @@ extension Observer {
             let chain = try chain(in: file)
             let ownNames = site.hosts.map(AlternativeName.dns) + (installed?.names ?? [])
             // A renewal would take its names from this chain.
-            if site.isRenewedBySync, chain.publicKeyInfo != installed?.publicKeyInfo, !chain.names.overlap(ownNames) {
+            if site.isSelfRenewed, chain.publicKeyInfo != installed?.publicKeyInfo, !chain.names.overlap(ownNames) {
                 throw CommandFailure(.data, "\(file) has another site's certificate, for \(chain.names.text)")
             }
             return .chain(asServed(chain))
         } catch {
             var failure = CommandFailure(error)
-            if site.isRenewedBySync { failure.remedy = "Move it away. `kmsctl nginx sync` then writes it again." }
+            if site.isSelfRenewed { failure.remedy = "Move it away. `kmsctl nginx sync` then writes it again." }
             return .unusable(failure)
         }
     }

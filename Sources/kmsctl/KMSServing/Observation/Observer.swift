@@ -140,7 +140,7 @@ package final class Observer {
         let stored = seen.storedChain
         seen.revoked = Set(
             known.filter { state.isRevoked($0) || stored?.listsAsRevoked($0) == true }.map(\.fingerprint))
-        guard site.isRenewedBySync else { return }
+        guard site.isSelfRenewed else { return }
         let stolen = [seen.record?.compromise?.publicKey, seen.installed?.publicKeyDigest].compactMap(\.self)
         seen.hasStolenKey = stolen.contains {
             state.isConfirmedStolen(publicKey: $0) && !state.isReplaced(stolenKey: $0)
@@ -163,7 +163,7 @@ package final class Observer {
                 ? .running : .doubtful("Run `\(machine.syncCommand)` from cron every five minutes.")
         }
         // Unless the adoption has recorded the timer, cron may run sync instead.
-        let needsTimer = site.isRenewedBySync || (site.needsStoredChain && site.usesTimer)
+        let needsTimer = site.isSelfRenewed || (site.needsStoredChain && site.usesTimer)
         if timers.isRunning(SyncTimer.name) || (hasRunLately && !needsTimer) { return .running }
         return needsTimer ? .stopped(timer: SyncTimer.name) : .doubtful(Timers.remedy(for: SyncTimer.name))
     }

@@ -41,7 +41,7 @@ extension SiteRules {
         let names = (covered.prefix(1) + missing).map(\.text.shellWord).joined(separator: " ")
         switch site.renewedBy {
         case .renewer(.some): return "On the renewer, run `kmsctl site add \(names)`." + otherwise
-        case .sync: return "Run `kmsctl site add \(names)\(seen.option)`." + otherwise
+        case .thisServer: return "Run `kmsctl site add \(names)\(seen.option)`." + otherwise
         default:
             return "Obtain a certificate that has the name." + otherwise
         }

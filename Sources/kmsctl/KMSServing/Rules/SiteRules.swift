@@ -45,14 +45,14 @@ package struct SiteRules {
     package var keyName: String { site.key ?? site.name }
 
     private var moveRemedy: String {
-        site.isRenewedBySync ? " `kmsctl site rotate \(siteArgument) --key NEW` moves the site to another key." : ""
+        site.isSelfRenewed ? " `kmsctl site rotate \(siteArgument) --key NEW` moves the site to another key." : ""
     }
 
     private var newCertificateRemedy: String {
         switch site.renewedBy {
         case .renewer(let renewer?):
             "On \(renewer.host), `kmsctl renewer run` obtains its certificate, or says why it cannot."
-        case .sync: "`kmsctl site renew \(siteArgument)` renews it, or says why it cannot."
+        case .thisServer: "`kmsctl site renew \(siteArgument)` renews it, or says why it cannot."
         case _ where advice(on: .lostRenewal) != nil: advice(on: .lostRenewal) ?? ""
         case _ where site.followsURL:
             "Renew it on the server that publishes \(site.store?.chainFile ?? "its chain"), and check that URL."
@@ -105,7 +105,7 @@ package struct SiteRules {
         guard let keys = seen.keys else { return nil }
         let served = (seen.installed ?? seen.storedChain)?.publicKeyInfo ?? keys.newest
         // A renewal needs the newest version too.
-        for version in site.isRenewedBySync ? [served, keys.newest] : [served] {
+        for version in site.isSelfRenewed ? [served, keys.newest] : [served] {
             let subject =
                 version == keys.newest || keys.newest == nil ? "the key" : "the certificate's version of the key"
             switch version.flatMap({ keys.canSign[$0] }) {
@@ -154,7 +154,7 @@ package struct SiteRules {
         let place = site.store?.chainFile ?? "the KMS"
         switch seen.stored {
         case .unusable(let failure): return (.chainUnusable, failure)
-        case .nothing where !site.needsStoredChain && !site.isRenewedBySync: return nil
+        case .nothing where !site.needsStoredChain && !site.isSelfRenewed: return nil
 
         case .nothing:
             if let lost = seen.server?.lostChain(self) { return lost }
@@ -196,7 +196,7 @@ package struct SiteRules {
         let stolen = "If the key was stolen, add --compromised --again."
         let remedy =
             switch site.renewedBy {
-            case .sync: "Run `kmsctl site rotate \(siteArgument)`. \(stolen)"
+            case .thisServer: "Run `kmsctl site rotate \(siteArgument)`. \(stolen)"
             case .manual: "As the administrator, run `kmsctl site rotate \(keyName.shellWord) --csr FILE`. \(stolen)"
             default: "On the renewer, run `kmsctl site rotate \(keyName.shellWord)`. \(stolen)"
             }
@@ -251,7 +251,7 @@ package struct SiteRules {
 
     private func missingRenewer() -> Difference? {
         switch site.renewedBy {
-        case .sync, .renewer(.some), .manual, .unknown: return nil
+        case .thisServer, .renewer(.some), .manual, .unknown: return nil
         case .renewer(nil):
             return finding(
                 lackOfSchedule, .input, "its group has no renewer",

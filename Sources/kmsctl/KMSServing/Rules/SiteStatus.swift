@@ -3,6 +3,7 @@ import CommandSupport
 import KMSChains
 import KMSFleet
 import KMSHealth
+import KMSRenewal
 
 /// The one judgement of a site. Sync acts on it, and status, check, doctor and the metrics report it.
 package struct SiteStatus {
@@ -62,6 +63,20 @@ package struct SiteStatus {
             .keyMissing, .keyDisabled, .reverted, .fileUnusable, .caUnreachable, .interrupted, .chainUnusable,
         ]
         return isUnused || differences.contains { causes.contains($0.kind) }
+    }
+
+    /// Whether this server's renewer can work on the site.
+    package var isRenewable: Bool {
+        let isBlocked = (isBroken || isUnused) && preventsRenewal && steps.isEmpty
+        return observation.keys != nil && !isBlocked
+    }
+
+    /// When that renewer works on it by itself. Only the CA knows whether it wants an early renewal.
+    package var renewalTurn: RenewalTask.Turn {
+        guard let facts = observation.renewalFacts, isRenewable else { return .never }
+        let last = observation.attempts
+        if steps.contains(.renew) || facts.hasFailedCheck || last.hasRenewalFailed { return .now }
+        return facts.hasStaleAdvice || last.caOutageStart != nil ? .routine : .never
     }
 
     /// Whether its own files explain why its server would not start.

@@ -4,10 +4,11 @@ import KMSChains
 import KMSRenewal
 import OpenSSLCrypto
 
-/// What sync does about a site.
+/// What `kmsctl nginx sync` does about a site.
 package enum SiteStep: String, Codable {
     /// Makes an earlier or the installed chain current in the store again.
     case restore
+    /// The step of this server's renewer.
     case renew
     /// Writes key reference and chain, and reloads the server.
     case deploy
@@ -30,7 +31,7 @@ package enum SiteStep: String, Codable {
         }
     }
 
-    var changesStore: Bool { self == .restore || self == .renew }
+    package var changesStore: Bool { self == .restore || self == .renew }
 }
 
 extension Observation {
@@ -42,8 +43,8 @@ extension Observation {
         if case .unusable? = defect { return [] }
         if case .unavailable = kms { return [] }
         if survivor != nil { return [.redeploy] }
-        if newOriginal != nil, !site.isRenewedBySync { return [.deployOriginal] }
-        let first = site.isRenewedBySync ? storeStep : nil
+        if newOriginal != nil, !site.isSelfRenewed { return [.deployOriginal] }
+        let first = site.isSelfRenewed ? storeStep : nil
         let second = site.hasCombinedFile ? deploymentStep(for: site) : referenceStep
         return [first, second].compactMap(\.self)
     }

@@ -218,7 +218,7 @@ package struct Survey {
             } else if case .renewer(let renewer?) = site.renewedBy {
                 found.append(
                     .unknown(.renewal, of: site.title, "not overdue, but only \(renewer.host) can test the renewal"))
-            } else if !site.isRenewedBySync {
+            } else if !site.isSelfRenewed {
                 found.append(.notRenewed(site.title))
             } else {
                 let last = status.observation.lastRenewal

@@ -14,6 +14,8 @@ import OpenSSLCrypto
 package struct KeyMove {
     package let key: String
 
+    package init(to key: String) { self.key = key }
+
     package static var unmanagedRemedy: String {
         "Name the new key where the site's file is deployed, or adopt the site first."
     }
@@ -37,19 +39,19 @@ package struct KeyMove {
         try kms.testSignature(with: found)
     }
 
-    /// The site as sync observes it. A renewal names the new key in the chain file instead.
+    /// The site as sync observes it.
     func applied(to site: InstalledSite) -> InstalledSite {
         var site: InstalledSite = site
-        if !site.isRenewedBySync { site.key = key }
+        site.key = key
         return site
     }
 
-    /// A site that sync does not renew needs a certificate from its operator.
+    /// The site needs a certificate from its operator.
     func checkCertified(_ status: SiteStatus) throws {
         let seen: Observation = status.observation
         let site: InstalledSite = status.site
         let chains: [CertificateChain?] = [seen.installed, seen.newOriginal?.chain, seen.followedChain(of: site)]
-        guard !site.isRenewedBySync, let newest = seen.keys?.newest,
+        guard let newest = seen.keys?.newest,
             !chains.contains(where: { $0?.publicKeyInfo == newest })
         else { return }
         if case .unusable(let failure) = seen.original { throw failure }

@@ -8,16 +8,21 @@ import KMSRenewal
 import KMSSupport
 import OpenSSLCrypto
 
-/// One run of `kmsctl nginx sync`: it observes each site, takes the steps of its status, and observes it again.
+/// Deploys the stored chains: it observes each site, takes the steps of its status, and observes it again.
 ///
-/// The listing and the local files show which sites have changed. The others take turns, for what only a handshake, the CA
+/// The listing and the local files show which sites have changed. The others take turns, for what only a handshake
 /// or a single lookup shows.
 package final class SiteSync {
     package struct Options {
-        package var renewal: Renewal.Options = Renewal.Options()
+        /// Moves a site to another key, for which its operator has a certificate.
+        package var move: KeyMove?
+        package var allowsDowngrade: Bool = false
+        /// What this server's renewer has done since the last sync, by the sites' names.
+        package var renewals: [String: RenewerRun.Outcome] = [:]
         /// Whether each site gets a full check, as when the operator has named it.
         package var checksAll: Bool = false
-        package var ordersCertificates: Bool = true
+        /// Whether handshakes also cover the sites' further names and addresses.
+        package var checksListeners: Bool = true
         /// Whether it also follows the group's renewer, and sends its report. That needs all slots.
         package var coversGroup: Bool = true
         package var metricsFile: String?
@@ -27,22 +32,21 @@ package final class SiteSync {
 
         package init() {}
 
-        /// A full check that deploys what is stored, and orders no certificate.
+        /// The sync with which a command deploys what it has stored.
         package static var deployment: Options {
             var options: Options = Options()
             options.checksAll = true
-            options.ordersCertificates = false
+            options.checksListeners = false
             return options
         }
 
-        var asksForRenewal: Bool { renewal.isForced || !renewal.names.isEmpty }
     }
 
     package final class Outcome {
         package fileprivate(set) var status: SiteStatus
         package let depth: Observer.Depth
         /// The step that changed what the server has loaded.
-        package fileprivate(set) var completed: SiteStep?
+        package var completed: SiteStep?
         /// A step can fail although the site is well, as with `--force`.
         fileprivate var error: CommandFailure?
 
@@ -70,10 +74,8 @@ package final class SiteSync {
     package var obstacles: [String: CommandFailure] = [:]
     package let observer: Observer
     package let options: Options
-    /// Later renewals wait for the next run, so that the finished ones are deployed.
-    let renewalDeadline: Deadline = Deadline(milliseconds: 600_000)
 
-    package var move: KeyMove? { options.renewal.newKey.map(KeyMove.init) }
+    private var move: KeyMove? { options.move }
     package var now: Int64 { observer.host.rules.now }
     private var machine: Machine { observer.machine }
     private var record: SyncState { machine.state }
@@ -81,7 +83,7 @@ package final class SiteSync {
     package init(_ machine: Machine, options: Options) {
         observer = Observer(machine)
         self.options = options
-        if options.ordersCertificates {
+        if options.checksListeners {
             observer.listenerLimit = options.checksAll ? .max : Observer.routineListenerLimit
         }
         if options.coversGroup, !options.isAdoption {
@@ -89,19 +91,12 @@ package final class SiteSync {
         }
     }
 
-    /// Returns each site's status, and the steps that `run` would take. It changes nothing, and does not ask the CA.
-    package func plan(_ sites: [InstalledSite]) throws -> [(status: SiteStatus, steps: [SiteStep])] {
-        try checkRequest(for: sites)
+    /// Returns each site's status, whose steps `run` would take. It changes nothing.
+    package func plan(_ sites: [InstalledSite]) throws -> [SiteStatus] {
+        try move?.check(leaders(among: sites), observer)
         for server in machine.servers { _ = try observe(chosen(among: sites, of: server), of: server) }
         failure = machine.failedServers.first?.cause
-        return try outcomes.map(\.status).map { status in
-            if let failure = options.renewal.droppedNames(of: status.observation.storedChain) { throw failure }
-            let certified = Set(options.renewal.names.isEmpty ? [] : status.observation.storedChain?.names ?? [])
-            let isMoved = status.site.isRenewedBySync && move != nil && move?.key != status.observation.keyName
-            let isAsked = options.renewal.isForced || isMoved || !certified.isSuperset(of: options.renewal.names)
-            let steps = isAsked && status.site.isRenewedBySync && canRenew(status) ? [.renew] : status.steps
-            return (status, steps.contains(where: \.changesStore) ? (steps + [.deploy]).unique : steps)
-        }
+        return outcomes.map(\.status)
     }
 
     /// The `configuredFiles` that `run` would have.
@@ -110,7 +105,8 @@ package final class SiteSync {
     }
 
     package func run(_ sites: [InstalledSite]) throws -> [Outcome] {
-        try checkRequest(for: sites)
+        try move?.check(leaders(among: sites), observer)
+        recordRenewals(of: sites)
         for server in machine.servers where !server.followsOthers { try sync(server, among: sites) }
         syncFollowers(among: sites)
         if machine.unreadable.isEmpty { attempt { try observer.formerKeys.keep(forSites: machine.installations) } }
@@ -165,10 +161,15 @@ package final class SiteSync {
             try writeSurvivors(among: own, of: server)
             try observer.formerKeys.noteReturns(among: own.map(\.status), of: server)
             for outcome in own where outcome.depth == .full {
-                // The last failure stays if this run does not repeat its step.
-                let isRepeated = options.ordersCertificates || record[outcome.site].failure?.step != .renew
-                if isRepeated { record[outcome.site].failure = nil }
-                if outcome.site.isRenewedBySync { updateStore(of: outcome, at: server) }
+                // Only the renewer's next result ends its failure.
+                let isOfRenewer = outcome.site.isSelfRenewed && record[outcome.site].failure?.step == .renew
+                if !isOfRenewer { record[outcome.site].failure = nil }
+                if outcome.status.steps.contains(.restore) { restoreChainFile(of: outcome) }
+            }
+            for outcome in own {
+                if let failure = options.renewals[outcome.site.name]?.failure {
+                    self.fail(outcome, at: .renew, failure)
+                }
             }
             preparation.map(fail)
             for outcome in own {
@@ -188,25 +189,28 @@ package final class SiteSync {
         let own = sites.filter { $0.server == server.name }
         guard server.followsOthers else { return own }
         let names = Set(own.map(\.name))
-        let keys = Set(leaders(among: sites + outcomes.map(\.site)).map(\.key))
+        let keys = Set((sites + outcomes.map(\.site)).filter(leads).map(\.key))
         return server.installations.filter {
             options.coversFollowers && (names.contains($0.name) || keys.contains($0.key))
         }
     }
 
-    private func leaders(among sites: [InstalledSite]) -> [InstalledSite] {
-        let followers = Set(machine.servers.filter(\.followsOthers).map(\.name))
-        return sites.filter { !followers.contains($0.server) }
+    private func leads(_ site: InstalledSite) -> Bool { machine.server(of: site)?.followsOthers != true }
+
+    /// The sites that an option means. A follower's installation is meant only if no other server has the site.
+    package func leaders(among sites: [InstalledSite]) -> [InstalledSite] {
+        sites.contains(where: leads) ? sites.filter(leads) : sites
     }
 
-    private func checkRequest(for sites: [InstalledSite]) throws {
-        guard options.asksForRenewal || move != nil else { return }
-        let leaders = leaders(among: sites)
-        let asked = leaders.isEmpty ? sites : leaders
-        if options.asksForRenewal, let site = asked.first(where: { !$0.isRenewedBySync }) {
-            throw site.notRenewedBySync
+    /// Status, the metrics and the report take the renewer's results from the record.
+    private func recordRenewals(of sites: [InstalledSite]) {
+        for site in sites {
+            guard let renewal = options.renewals[site.name] else { continue }
+            record[site].failure = renewal.failure.map { SyncState.Failure(at: .renew, $0) }
+            guard let advice = renewal.advice else { continue }
+            let start = record[site].caOutageStart ?? now
+            record[site].caOutageStart = advice.outage == nil ? nil : start
         }
-        try move?.check(asked, observer)
     }
 
     /// Each later step compares with the site's file, so a lost one first gets the served chain back.
@@ -226,7 +230,7 @@ package final class SiteSync {
     private func update(_ server: any Server, for own: [Outcome]) throws {
         let byNeed = Dictionary(grouping: own) { $0.depth == .full && $0.status.serverStep != nil }
         guard let pending = byNeed[true] else { return }
-        let update = ServerUpdate(server, observer, allowsDowngrade: options.renewal.allowsDowngrade)
+        let update = ServerUpdate(server, observer, allowsDowngrade: options.allowsDowngrade)
         try server.install(pending.map(\.status), with: update)
         for outcome in pending {
             switch update.results[outcome.site.name] {
@@ -245,8 +249,7 @@ package final class SiteSync {
     package func fail(_ outcome: Outcome, at step: SiteStep, _ failure: CommandFailure) {
         guard outcome.error == nil else { return }
         outcome.error = failure
-        record[outcome.site].failure = SyncState.Failure(
-            step: step, code: failure.code, message: failure.message, remedy: failure.remedy)
+        record[outcome.site].failure = SyncState.Failure(at: step, failure)
     }
 
     // MARK: Observing

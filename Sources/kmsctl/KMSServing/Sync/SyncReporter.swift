@@ -131,7 +131,7 @@ struct SyncReporter {
         row.service = site.server.label
         if site.hasOwnCertificate { row.hasOwnCertificate = true }
         // The stored record can be older than the site's last adoption.
-        if site.isAdopted { row.isSelfRenewed = site.isRenewedBySync }
+        if site.isAdopted { row.isSelfRenewed = site.isSelfRenewed }
         if observer.slot(of: site)?.fallback != nil { row.hasFallback = true }
         return row
     }

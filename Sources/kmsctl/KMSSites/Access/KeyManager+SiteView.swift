@@ -38,7 +38,7 @@ extension InstalledSite {
             guard site.hasOwnCertificate, let own = try? CertificateChain(file: site.certificateFile) else {
                 return false
             }
-            return site.isRenewedBySync || own.isNewer(than: stored)
+            return site.isSelfRenewed || own.isNewer(than: stored)
         }
     }
 }

@@ -91,7 +91,7 @@ package final class ConnectionChange: SiteChange {
             let key: Sobject? = try keys[CertificateChain(file: site.certificateFile).publicKeyInfo]
             tested = tested ?? key
             let isFollowed: Bool = kind == .move && site.isManaged
-            let hasOtherSource: Bool = site.isRenewedBySync || site.followsURL
+            let hasOtherSource: Bool = site.isSelfRenewed || site.followsURL
             let needsChain: Bool = isFollowed && !hasOtherSource && site.needsStoredChain
             if key == nil || (isFollowed && !names.contains(site.key)) {
                 gaps["a usable key", default: []].append(site.title)

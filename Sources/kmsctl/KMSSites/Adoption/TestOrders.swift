@@ -19,7 +19,7 @@ enum TestOrders {
     ) throws {
         let renewed = items.filter { $0.site.renewal != nil }
         guard !renewed.isEmpty else { return }
-        let jobs = LocalJobs(try nginx.reread(), host)
+        let renewer = ServerRenewer(try nginx.reread(), host)
         // Each CA comes first once, so that all are tested.
         var servers: Set<String?> = []
         let byNovelty = Dictionary(grouping: renewed) { servers.insert($0.site.renewal?.server).inserted }
@@ -27,7 +27,7 @@ enum TestOrders {
         var failures: [(name: String, failure: CommandFailure)] = []
         let tests = chosen.map { item in
             Result {
-                var job = try jobs.job(for: InstalledSite(item.site, in: nginx.directory), connect: connect)
+                var job = try renewer.job(for: InstalledSite(item.site, in: nginx.directory), connect: connect)
                 // After a failure, no `site` command would find the site.
                 job.selector = nil
                 // lego's own port, a hook or a DNS provider may serve only one order at a time.

@@ -36,7 +36,7 @@ enum RemovedSites {
         let seen = status.observation
         let site = status.site
         guard status.isUnused, !seen.hasStrayKeyFile, seen.hasLostKey, site.isJoined || site.entry != nil,
-            !site.isRenewedBySync, let slot = observer.slot(of: site)
+            !site.isSelfRenewed, let slot = observer.slot(of: site)
         else { return false }
         // The renewer's record shows that this server still sees its group.
         return try slot.isListed() && !slot.renewers().isEmpty && !slot.kms().isAtFallbackNode

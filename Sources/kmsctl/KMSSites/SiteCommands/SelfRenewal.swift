@@ -9,9 +9,10 @@ import KMSModel
 import KMSNginx
 import KMSRenewal
 import KMSServing
+import KMSSupport
 import OpenSSLCrypto
 
-/// The `site` commands on a web server that renews by itself. Sync orders and deploys, with the server's own credential.
+/// The `site` commands on a web server that renews by itself. Only a new key needs an administrator.
 package struct SelfRenewal {
     /// The adopted certificates with the command's name. A site can have an RSA and an EC key.
     package let sites: [InstalledSite]
@@ -30,11 +31,11 @@ package struct SelfRenewal {
         self.nginx = nginx
         self.options = options
         let named = name.map { (try? inventory.sites(named: $0)) ?? [] }
-        sites = (named ?? inventory.sites.filter(\.isRenewedBySync)).filter { $0.entry != nil }
-        model = inventory.sites.first(where: \.isRenewedBySync)
+        sites = (named ?? inventory.sites.filter(\.isSelfRenewed)).filter { $0.entry != nil }
+        model = inventory.sites.first(where: \.isSelfRenewed)
     }
 
-    package var renewsSite: Bool { sites.contains(where: \.isRenewedBySync) }
+    package var renewsSite: Bool { sites.contains(where: \.isSelfRenewed) }
 
     /// Whether this server renews the site, and NGINX's configuration no longer names its files.
     package var isUnused: Bool {
@@ -59,7 +60,7 @@ package struct SelfRenewal {
 
     /// Ends the renewal of a site whose key is deleted. Sync does that only for a renewer's sites.
     package func forget() throws {
-        let names = sites.filter(\.isRenewedBySync).map(\.name)
+        let names = sites.filter(\.isSelfRenewed).map(\.name)
         guard !names.isEmpty else { return }
         try nginx.whileLocked { nginx in
             try SiteRelease(nginx, sites: names, for: .removalFromKMS, reportingWith: options).apply()
@@ -88,7 +89,7 @@ package struct SelfRenewal {
     {
         guard let model, let settings = model.renewal else { throw CommandFailure(.input, "sync renews no site") }
         return try asAdministrator(of: model) { kms in
-            let key = try kms.existing(name) ?? generate(name, material, besides: model, kms)
+            let key = try kms.existing(name) ?? generate(name, material, for: model, kms)
             try kms.checkOrigin(of: key, stored: kms.chain(ofKey: name))
             var entry = SiteList.Entry(
                 name: name, slot: model.slot ?? "", key: name, publicKey: try (key.publicKeyInfo ?? []).sha256,
@@ -98,7 +99,7 @@ package struct SelfRenewal {
             entry.record = settings.record
             entry.record?.adoptedBy = model.entry?.record?.adoptedBy
             entry.files = [entry.combinedFile, entry.chainFile]
-            var chain = try nginx.whileLocked { try order(entry, for: names, $0) }
+            var chain = try order(entry, for: names)
             chain.notes.site = entry.record
             if kms.storesChains { try ChainStore(file: nil).write(chain, name: name, key: key, kms) }
             return (chain, nginx.file(entry.combinedFile))
@@ -106,80 +107,91 @@ package struct SelfRenewal {
     }
 
     /// The site is recorded only with its certificate, so that a failure leaves nothing but the key.
-    private func order(_ entry: SiteList.Entry, for names: [AlternativeName], _ nginx: LocalNginx) throws
-        -> CertificateChain
-    {
-        var list = try SiteList(nginx)
-        guard !list.sites.contains(where: { $0.name == entry.name || $0.key == entry.key }) else {
-            throw CommandFailure(
-                .input, "another site has the key \"\(entry.key)\"", remedy: "Choose a name with --key.")
-        }
-        let challenge = HTTPChallenge(nginx)
-        var editor = ConfigurationEditor(nginx.configuration.contents)
-        if !challenge.addIncludes(to: Set(challenge.servers(for: entry)), &editor).isEmpty {
+    private func order(_ entry: SiteList.Entry, for names: [AlternativeName]) throws -> CertificateChain {
+        let current = try nginx.whileLocked { nginx in
+            _ = try list(without: entry, nginx)
+            let challenge = HTTPChallenge(nginx)
+            var editor = ConfigurationEditor(nginx.configuration.contents)
+            guard !challenge.addIncludes(to: Set(challenge.servers(for: entry)), &editor).isEmpty else { return nginx }
             try Transaction.run(nginx) { transaction in
                 try editor.apply(in: transaction)
                 try transaction.testAndReload(nginx)
             }
-        }
-        let current = try nginx.reread()
-        let observer = try Observer(machine(current))
-        let site = InstalledSite(entry, in: nginx.directory)
-        guard let slot = observer.slot(of: site) else {
-            throw CommandFailure(.input, "this machine has no KMS settings")
+            return try nginx.reread()
         }
         var settings = Renewal.Options()
         settings.names = names
-        _ = try Renewal(LocalJobs(current, observer.host).job(for: site, connect: slot.kms), settings).run()
-        list.sites.append(entry)
-        try list.save(nginx, in: FileTransaction())
+        _ = try Renewal(job(for: InstalledSite(entry, in: nginx.directory), current), settings).run()
+        try nginx.whileLocked { nginx in
+            var list = try list(without: entry, nginx)
+            list.sites.append(entry)
+            try list.save(nginx, in: FileTransaction())
+        }
         return try CertificateChain(file: nginx.file(entry.chainFile))
+    }
+
+    private func list(without entry: SiteList.Entry, _ nginx: LocalNginx) throws -> SiteList {
+        let list = try SiteList(nginx)
+        guard list.sites.contains(where: { $0.name == entry.name || $0.key == entry.key }) else { return list }
+        throw CommandFailure(.input, "another site has the key \"\(entry.key)\"", remedy: "Choose a name with --key.")
+    }
+
+    /// The server's own credential signs in every KMS.
+    func job(for site: InstalledSite, _ nginx: LocalNginx) throws -> RenewalJob {
+        let machine = try machine(nginx)
+        guard let slot = Observer(machine).slot(of: site) else {
+            throw CommandFailure(.input, "this machine has no KMS settings")
+        }
+        return try ServerRenewer(nginx, machine.settings).job(for: site, connect: slot.kms)
     }
 
     // MARK: Keys
 
-    /// - Parameter newKey: the name of another key, which is generated if it is missing; nil for a new version.
-    package func rotate(to newKey: String?) throws -> [SiteSync.Outcome] {
-        guard newKey == nil || sites.count == 1 else {
+    /// Moves the site to the key with this name, which is generated if it is missing.
+    package func move(to newKey: String) throws -> [SiteSync.Outcome] {
+        guard let site = sites.first, sites.count == 1 else {
             throw CommandFailure(
                 sites.isEmpty ? .notFound : .input, "--key needs one adopted site of this machine",
                 remedy: "Run it on the web server, with a key's name from `kmsctl nginx status` as the site.")
         }
-        return try sites.flatMap { site in
-            let observer = try Observer(machine(nginx))
-            var renewal = Renewal.Options()
-            renewal.newKey = newKey
-            let name = site.key ?? site.name
-            if let newKey {
-                if try observer.slot(of: site)?.kms().existing(newKey) == nil {
-                    _ = try asAdministrator(of: site) { kms in
-                        let model = try kms.key(name)
-                        try kms.checkServesAllClients(model.objType)
-                        return try kms.generateSiteKey(named: newKey, like: model)
-                    }
-                }
-            } else if !observer.status(of: site, .full).observation.hasUncertifiedKey {
-                // Otherwise an interrupted run has generated the key.
-                renewal.newKey = try asAdministrator(of: site) { kms in
-                    let key = try kms.successor(ofKey: name) ?? kms.replace(key: name)
-                    return kms.remedies.offersRotation ? nil : kms.name(of: key)
-                }
-            }
-            renewal.isForced = renewal.newKey == nil
-            return try sync(site, renewal)
+        try provideKey(newKey, for: site)
+        var renewal = Renewal.Options()
+        renewal.newKey = newKey
+        return try sync(site, renewal)
+    }
+
+    /// Generates a key of the site's type, unless it exists. A restored KMS can lack even the site's own.
+    package func provideKey(_ name: String, for site: InstalledSite) throws {
+        guard try Observer(machine(nginx)).slot(of: site)?.kms().existing(name) == nil else { return }
+        try asAdministrator(of: site) { kms in
+            guard try kms.existing(name) == nil else { return }
+            let chain = try (try? site.store?.readFile()) ?? CertificateChain(file: site.certificateFile)
+            let kind = try PublicKey(subjectPublicKeyInfo: chain.publicKeyInfo, in: ToolContext.get()).kind()
+            var material = SobjectRequest()
+            material.objType = kind.objectType
+            material.ellipticCurve = kind.curve
+            if kind.curve == nil { material.keySize = kind.bits }
+            _ = try generate(name, material, for: site, kms)
         }
     }
 
-    private func generate(
-        _ name: String, _ material: SobjectRequest, besides site: InstalledSite, _ kms: any KeyManager
-    ) throws
-        -> Sobject
+    private func generate(_ name: String, _ material: SobjectRequest, for site: InstalledSite, _ kms: any KeyManager)
+        throws -> Sobject
     {
         try kms.checkServesAllClients(material.objType)
         var request = material
         request.name = name
-        request.groupID = try kms.key(site.key ?? site.name).groupID
         request.keyOps = kms.siteKeyOperations
+        // The group of this server's other keys is one that it can use.
+        for other in try [site] + Inventory(nginx).sites where request.groupID == nil && kms.hasPagedInventory {
+            guard other.isManaged, other.slot == site.slot, let key = other.key else { continue }
+            request.groupID = try kms.existing(key)?.groupID
+        }
+        guard request.groupID != nil || !kms.hasPagedInventory else {
+            throw CommandFailure(
+                .notFound, "the KMS shows no key of this server, so its group is unknown",
+                remedy: "Run `kmsctl key generate \(name.shellWord) --group GROUP`, and repeat this command.")
+        }
         return try kms.generate(request)
     }
 
@@ -205,11 +217,9 @@ package struct SelfRenewal {
 
     func sync(_ site: InstalledSite, _ renewal: Renewal.Options) throws -> [SiteSync.Outcome] {
         let machine = try machine(nginx)
-        return try machine.whileLocked {
-            var settings = SiteSync.Options()
-            settings.renewal = renewal
-            settings.checksAll = true
-            return try SiteSync(machine, options: settings).run(machine.syncedSites(named: [site.name]))
-        }
+        var settings = SiteSync.Options()
+        settings.checksAll = true
+        let sync = RenewingSync(machine, settings, request: renewal) { try machine.syncedSites(named: [site.name]) }
+        return try sync.run().outcomes
     }
 }

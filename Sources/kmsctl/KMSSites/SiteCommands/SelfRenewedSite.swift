@@ -9,7 +9,7 @@ import KMSRenewal
 import KMSServing
 import KMSSupport
 
-/// A web server as the renewer of one of its sites. The chain is in its folder, and the command's credential changes the key.
+/// One site of a web server's own renewer, for `site rotate`. The command's credential changes the key.
 package final class SelfRenewedSite: SiteRenewer, RotationAccess {
     package let rules: CertificateRules
     private let server: SelfRenewal
@@ -20,7 +20,7 @@ package final class SelfRenewedSite: SiteRenewer, RotationAccess {
     package var actsAsRenewer: Bool { false }
 
     package init(_ site: InstalledSite, of server: SelfRenewal) throws {
-        guard site.isRenewedBySync, let file = site.store?.chainFile else { throw site.notRenewedBySync }
+        guard site.isSelfRenewed, let file = site.store?.chainFile else { throw site.notSelfRenewed }
         self.server = server
         installed = site
         rules = try CertificateRules()
@@ -50,12 +50,7 @@ package final class SelfRenewedSite: SiteRenewer, RotationAccess {
     }
 
     package func job(forKey key: String, _ chain: CertificateChain, orders: Bool) throws -> RenewalJob {
-        let machine = try server.machine(server.nginx)
-        // The server's own credential signs in every KMS.
-        guard let slot = Observer(machine).slot(of: installed) else {
-            throw CommandFailure(.input, "this machine has no KMS settings")
-        }
-        return try LocalJobs(server.nginx, machine.settings).job(for: installed, connect: slot.kms)
+        try server.job(for: installed, server.nginx)
     }
 
     package func rotatingRenewer(of site: StoredSite) -> (any SiteRenewer)? { self }
@@ -66,7 +61,25 @@ package final class SelfRenewedSite: SiteRenewer, RotationAccess {
         options.newKey = name == site.key ? nil : name
         options.isForced = true
         if let failure = try server.sync(installed, options).compactMap(\.failure).first { throw failure }
-        return try kms().current(site).chain
+        let chain = try kms().current(site).chain
+        if options.newKey == nil { replaceStoredChain(by: chain, of: key) }
+        return chain
+    }
+
+    /// A server that loses its folder starts with the chain in the KMS, which is of no use once its key is revoked.
+    private func replaceStoredChain(by chain: CertificateChain, of key: Sobject) {
+        do {
+            try server.connect(for: installed).closing { kms in
+                let name = kms.name(of: key)
+                guard kms.storesChains, let record = try kms.chain(ofKey: name)?.notes.site, record.renewal == .server
+                else { return }
+                var stored = try CertificateChain(chain.leaf, candidates: chain.certificates, in: rules.context)
+                stored.notes.site = record
+                try ChainStore(file: nil).write(stored, name: name, key: key, kms)
+            }
+        } catch {
+            Output.note("warning: the KMS keeps the old key's certificate. \(CommandFailure(error).sentence)")
+        }
     }
 
     /// A timer's run may have stored the chain, and not deployed it yet.

@@ -48,7 +48,7 @@ package struct StatusRow: Encodable {
         renewed_by =
             switch status.site.renewedBy {
             case .renewer(.some): "renewer"
-            case .sync: "sync"
+            case .thisServer: "sync"
             case _ where status.site.followsStore: "elsewhere"
             case .manual: client?.name ?? "manual"
             case .renewer(nil), .server, .unknown: client?.name ?? "unknown"

@@ -66,7 +66,7 @@ struct CertificateRenew: ParsableCommand {
 
     /// Refuses what the site's timer would not do.
     private func checkOptions(of subject: CertificateSubject) throws {
-        guard let site = subject.site, site.isRenewedBySync else {
+        guard let site = subject.site, site.isSelfRenewed else {
             if newKey { throw ValidationError("For a new key, run `kmsctl site rotate \(subject.key.shellWord)`.") }
             return
         }

@@ -96,7 +96,7 @@ struct CertificateRevoke: ParsableCommand {
         }
         try record(chain, of: subject, job.state)
         if reason == .keyCompromise, chain.publicKeyInfo == current?.publicKeyInfo {
-            let isSite = subject.isRenewedByLocalRenewer || subject.site?.isRenewedBySync == true
+            let isSite = subject.isRenewedByLocalRenewer || subject.site?.isSelfRenewed == true
             let step = isSite ? "run `kmsctl site rotate \(name.shellWord) --compromised`" : "\(newKey), and renew"
             Output.note("the compromised key is still in use: \(step)")
         } else if isCurrent {

@@ -53,42 +53,44 @@ struct NginxSync: ParsableCommand {
         guard !beforeStart else {
             return try SyncReport.finish(BootSync.run(nginx.nginxConf, options), asJSON: options.json)
         }
+        var request = Renewal.Options()
+        request.names = domains.names
+        request.newKey = key
+        request.isForced = force
+        request.allowsDowngrade = downgrade.allowDowngrade
         var settings = SiteSync.Options()
-        settings.renewal.names = domains.names
-        settings.renewal.newKey = key
-        settings.renewal.isForced = force
-        settings.renewal.allowsDowngrade = downgrade.allowDowngrade
         settings.checksAll = !sites.names.isEmpty
         settings.coversGroup = options.slot == nil
         settings.metricsFile = report.metricsFile
         let machine = try Machine.local(nginx.nginxConf, options)
-        try machine.whileLocked {
+        let sync = RenewingSync(machine, settings, request: request) {
+            try sites.inSlot(of: options, machine.syncedSites(named: sites.names))
+        }
+        sync.prepare = {
             // Without any server, this says what is missing.
             if machine.isEmpty { _ = try LocalNginx(path: nil) }
             CAUpdate.updateModule(isDryRun: dryRun)
             if !dryRun { SiteUpgrade.run(on: machine) }
-            let chosen = try sites.inSlot(of: options, machine.syncedSites(named: sites.names))
-            let sync = SiteSync(machine, options: settings)
-            let result = Result { try dryRun ? showPlan(of: sync, for: chosen) : run(sync, for: chosen) }
-            guard let failure = sync.failure else { return try result.get() }
-            // A site's failure can be the effect of the run's, but not of another server that cannot be read.
-            if case .failure(let error) = result {
-                if !machine.failedServers.isEmpty { Output.report(failure, asJSON: options.json) }
-                throw error
-            }
-            throw failure
         }
+        let result = Result { try dryRun ? showPlan(of: sync) : show(sync.run()) }
+        guard let failure = sync.last?.failure else { return try result.get() }
+        // A site's failure can be the effect of the run's, but not of another server that cannot be read.
+        if case .failure(let error) = result {
+            if !machine.failedServers.isEmpty { Output.report(failure, asJSON: options.json) }
+            throw error
+        }
+        throw failure
     }
 
-    private func showPlan(of sync: SiteSync, for sites: [InstalledSite]) throws {
-        try SyncReport.show(plan: sync.plan(sites), files: sync.plannedFiles(), asJSON: options.json)
+    private func showPlan(of sync: RenewingSync) throws {
+        let plan = try sync.plan()
+        try SyncReport.show(plan: plan, files: sync.last?.plannedFiles() ?? [], asJSON: options.json)
     }
 
-    private func run(_ sync: SiteSync, for sites: [InstalledSite]) throws {
-        let outcomes = try sync.run(sites)
+    private func show(_ sync: SiteSync) throws {
         if options.json { try SyncReport.show(configured: sync.configuredFiles) }
-        try SyncReport.show(outcomes, asJSON: options.json)
-        try SyncReport.fail(outcomes, includesNeeds: true, asJSON: options.json)
+        try SyncReport.show(sync.outcomes, asJSON: options.json)
+        try SyncReport.fail(sync.outcomes, includesNeeds: true, asJSON: options.json)
     }
 
 }

@@ -93,10 +93,11 @@ struct SiteRotate: ParsableCommand {
         guard order.csr == nil else {
             throw CommandFailure(.input, "this server orders the site's certificates", remedy: "Omit --csr.")
         }
-        guard compromised else { return try SyncReport.finish(own.rotate(to: key), asJSON: options.json) }
+        if let key { return try SyncReport.finish(own.move(to: key), asJSON: options.json) }
         var batch = SiteBatch(namesSites: all || own.sites.count > 1)
         let jobs = batch.map(own.sites, \.title) { site in
             let access = try SelfRenewedSite(site, of: own)
+            if !compromised { try own.provideKey(site.key ?? site.name, for: site) }
             return try plan(access.stored(), access)
         }
         try SelfRenewal.explainingDenial { try rotate(jobs, &batch) {} }

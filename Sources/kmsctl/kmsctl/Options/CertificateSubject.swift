@@ -192,8 +192,8 @@ struct CertificateSubject {
         if let renewer {
             return try renewer.job(forKey: key, store.current(key, renewer.session.get()), orders: orders)
         }
-        guard case .local(let site, let nginx) = place, site.isRenewedBySync else { return nil }
-        return try LocalJobs(nginx, MachineSettings(nil)).job(for: site) { try connect(.change) }
+        guard case .local(let site, let nginx) = place, site.isSelfRenewed else { return nil }
+        return try ServerRenewer(nginx, MachineSettings(nil)).job(for: site) { try connect(.change) }
     }
 
     /// The job with lego's options from the command line.
@@ -215,7 +215,7 @@ struct CertificateSubject {
         if siteName == nil {
             remedy += " Or specify lego's options after --, such as: -- --email ADDRESS --accept-tos --http."
         }
-        if let site, store.isRemote { remedy = site.notRenewedBySync.remedy ?? remedy }
+        if let site, store.isRemote { remedy = site.notSelfRenewed.remedy ?? remedy }
         return CommandFailure(
             .input, "this machine does not renew \(siteName ?? key), and has no ACME account for it", remedy: remedy)
     }
@@ -244,7 +244,7 @@ struct CertificateSubject {
     private static func adoptedSite(key: String?, chainFile: String?, in nginx: LocalNginx) -> InstalledSite? {
         let sites = ((try? Inventory(nginx).sites) ?? []).filter { site in
             let hasFile = chainFile.map { [site.certificateFile, site.store?.chainFile].contains($0.realPath) } ?? true
-            return site.isRenewedBySync && site.key == key && hasFile
+            return site.isSelfRenewed && site.key == key && hasFile
         }
         return sites.count == 1 ? sites.first : nil
     }
@@ -324,7 +324,7 @@ struct CertificateSubject {
         // The module has no slot for the administrator's variables.
         if options.identityFacts(for: .keys(.read)).slot == .administrator { module.slot = nil }
         var settings = SiteSync.Options.deployment
-        settings.renewal.allowsDowngrade = allowsDowngrade
+        settings.allowsDowngrade = allowsDowngrade
         let machine = try Machine(nginx, MachineSettings(module))
         let outcomes = try machine.whileLocked {
             try SiteSync(machine, options: settings).run(machine.nginx.installations.filter { $0.name == site.name })

@@ -28,11 +28,15 @@ def web(web, backend, pebble):
         web.kms.run_kmsctl("key", "delete", key["kid"], "--yes", "--force")
 
 
-def kmsctl(web, *arguments, code=0):
+def kmsctl(web, *arguments, code=0, **variables):
     place = ("--nginx-conf", web.nginx.configuration) if arguments[0] in ("site", "status") else ()
-    result = run(web.binaries.kmsctl, *arguments, *place, env=web.env, check=False)
+    result = run(web.binaries.kmsctl, *arguments, *place, env=web.env | variables, check=False)
     assert result.returncode == code, output_of(result)
     return output_of(result)
+
+
+def as_administrator(web, *arguments):
+    return kmsctl(web, *arguments, KMSCTL_SESSION=str(web.kms.directory / "session.json"))
 
 
 def advice(output, words):
@@ -107,6 +111,36 @@ def test_a_lost_folder_of_a_stopped_nginx(web):
     run(*web.command("sync", "--before-start"), env=web.env, check=False)
     web.nginx.start()
     resume_renewal(web, web("sync", code=2))
+
+
+def test_a_lost_folder_after_a_theft(web):
+    web("sync", "--site", HOST, "--force")
+    stolen = web.served()
+    rotate = ("site", "rotate", HOST, "--compromised", "--yes", "--force", "--nginx-conf", web.nginx.configuration)
+    web.kms.run_kmsctl(*rotate, check=False, **web.env)
+    current = web.served()
+    assert current.public_key() != stolen.public_key()
+    web.nginx.stop()
+    shutil.rmtree(web.root / "kms")
+    run(*web.command("sync", "--before-start"), env=web.env, check=False)
+    web.nginx.start()
+    assert web.served() == current
+    resume_renewal(web, web("sync", code=2))
+
+
+@pytest.mark.parametrize("is_advised", [True, False])
+def test_a_site_that_is_newer_than_the_restored_kms(web, is_advised):
+    name = "blog.example.com"
+    web.back_up_kms()
+    as_administrator(web, "site", "add", name)
+    web.add_site(name, [web.root / "kms/blog-example-com.pem"] * 2)
+    web("sync")
+    lost = web.served(name)
+    web.restore_kms()
+    command = advice(web("sync", code=5), "site rotate") if is_advised else ["site", "rotate", name]
+    assert "needs an administrator" in kmsctl(web, *command, code=4)
+    as_administrator(web, *command)
+    assert web.served(name).public_key() != lost.public_key() and web("sync") == ""
 
 
 def test_nothing_has_a_chain_anymore(web, pebble):

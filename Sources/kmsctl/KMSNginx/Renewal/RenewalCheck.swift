@@ -13,7 +13,7 @@ package final class RenewalCheck {
         let variables: [String: String]
     }
 
-    private let jobs: LocalJobs
+    private let renewer: ServerRenewer
     private let isTimed: Bool
     private lazy var environment: Result<[String: String], any Error> = Result {
         try isTimed ? Timers.environment(of: SyncTimer.name) : ProcessInfo.processInfo.environment
@@ -22,7 +22,7 @@ package final class RenewalCheck {
     private var results: [Setup: Result<CAOutage?, any Error>] = [:]
 
     package init(_ nginx: LocalNginx, _ settings: MachineSettings) {
-        jobs = LocalJobs(nginx, settings)
+        renewer = ServerRenewer(nginx, settings)
         isTimed = nginx.isDefault && Systemd.isRunning && SyncTimer.isEnabled()
     }
 
@@ -41,22 +41,22 @@ package final class RenewalCheck {
     /// Adds only what the site's last run has recorded.
     func addLastFailure(of site: InstalledSite, to facts: inout MachineFacts) {
         do {
-            if let failure = try jobs.lastFailure(of: site) { throw failure }
+            if let failure = try renewer.lastFailure(of: site) { throw failure }
         } catch {
             facts.renewalObstacles.append((site.title, CommandFailure(error)))
         }
     }
 
     private func test(_ site: InstalledSite) throws -> (outage: CAOutage?, summary: String) {
-        let settings = try jobs.settings(of: site, inherited: environment.get())
+        let settings = try renewer.settings(of: site, inherited: environment.get())
         let setup = Setup(
             server: settings.options.server, stateDirectory: settings.stateDirectory,
             variables: settings.options.environment.variables)
         let result = results[setup] ?? Result { try settings.lego.outage(optionsFile: SyncTimer.optionsFile) }
         results[setup] = result
         let outage = try result.get()
-        if let gap = jobs.challengeGap(of: site, hosts: site.entry?.hosts ?? []) { throw gap }
-        if let failure = try jobs.lastFailure(of: site) { throw failure }
+        if let gap = renewer.challengeGap(of: site, hosts: site.entry?.hosts ?? []) { throw gap }
+        if let failure = try renewer.lastFailure(of: site) { throw failure }
         return (
             outage,
             "lego runs and \(setup.server) responds, in the environment of \(isTimed ? SyncTimer.name : "this shell")"

@@ -8,10 +8,11 @@ import KMSServing
 import KMSSupport
 import OpenSSLCrypto
 
-/// The jobs of the sites that this machine's sync renews.
-package struct LocalJobs {
+/// A web server as the renewer of its own sites. Their chains are in its folder, and its own credential signs the CSRs.
+package struct ServerRenewer {
     private let host: MachineSettings
     private let option: String
+    private let directory: String
     private let challenge: HTTPChallenge
     private let challengeTest: ChallengeTest
     private let siteVariables: SiteVariables = SiteVariables()
@@ -19,8 +20,31 @@ package struct LocalJobs {
     package init(_ nginx: LocalNginx, _ host: MachineSettings) {
         self.host = host
         option = nginx.option
+        directory = nginx.directory
         challenge = HTTPChallenge(nginx)
         challengeTest = ChallengeTest(nginx, challenge)
+    }
+
+    /// - Parameter status: as a sync has just left it.
+    package func task(
+        for status: SiteStatus, _ request: Renewal.Options, turn: RenewalTask.Turn, connect: @escaping Connect
+    ) -> RenewalTask {
+        let site = status.site
+        var task = RenewalTask(site.name, chain: status.observation.storedChain, turn: turn) {
+            try job(for: site, connect: connect)
+        }
+        task.options = {
+            // Other commands work while the earlier orders run.
+            let entry = try SiteList(inDirectory: directory).sites.first { $0.name == site.name }
+            guard entry?.renewal != nil else { return nil }
+            var options = request
+            guard options.names.isEmpty else { return options }
+            // The chain may be lost, or be for a key that the KMS no longer has.
+            let chain = (try? site.store?.readFile()) ?? status.observation.installed
+            options.names = chain?.names ?? site.hosts.filter(\.isCertifiable).map(AlternativeName.init(text:))
+            return options
+        }
+        return task
     }
 
     package func job(for site: InstalledSite, connect: @escaping Connect) throws -> RenewalJob {
@@ -32,10 +56,11 @@ package struct LocalJobs {
             state: try site.renewalState,
             rules: host.rules, connect: connect)
         job.client = host.acmeClient
+        job.recordsChecks = true
         job.stolenKeyRemedy =
             "Run `kmsctl site rotate \(site.name.shellWord)\(option) --compromised` as the administrator."
         job.selector = site.name.shellWord + option
-        if site.isRenewedBySync { job.siteNames = stored?.names.map(\.text) }
+        job.siteNames = stored?.names.map(\.text)
         job.remedy = { failure, renewal in
             guard case .failedChallenge? = failure.cause else { return nil }
             return challengeGap(of: site, hosts: renewal.names.map(\.text))?.sentence
@@ -50,7 +75,7 @@ package struct LocalJobs {
     }
 
     package func settings(of site: InstalledSite, inherited: [String: String]) throws -> ACMESettings {
-        guard let renewal = site.renewal else { throw site.notRenewedBySync }
+        guard let renewal = site.renewal else { throw site.notSelfRenewed }
         let former = renewal.inherited
         var challengeWords = renewal.httpPort.map(challenge.legoOptions) ?? []
         if let webroot = former?.webroot, try !LegoOptions(renewal.legoOptions).choosesChallenge {
@@ -80,4 +105,9 @@ package struct LocalJobs {
             .issuance, "a server block on port \(port) lacks `\(challenge.directive)`",
             remedy: "Run `kmsctl nginx sync`, which adds it. If a template writes that file, add the line there too.")
     }
+}
+
+extension String {
+    /// Whether a certificate can have this server name, unlike a regular expression or `localhost`.
+    fileprivate var isCertifiable: Bool { contains(".") && HostName.parse(String(trimmingPrefix("*."))) != nil }
 }
