@@ -160,7 +160,7 @@ final class SimulatedServer {
 
     /// The content of every file, by its relative path.
     var files: [String: Data] {
-        let names = FileManager.default.subpaths(atPath: folder.path) ?? []
+        let names = (FileManager.default.subpaths(atPath: folder.path) ?? []).filter { $0 != ".kmsctl.lock" }
         return Dictionary(
             uniqueKeysWithValues: names.compactMap { name in
                 FileManager.default.contents(atPath: path(name)).map { (name, $0) }

@@ -6,6 +6,7 @@ import KMSChains
 import KMSFleet
 import KMSModel
 import KMSNginx
+import KMSRenewal
 import KMSServing
 import KMSSites
 import KMSSupport
@@ -178,8 +179,12 @@ struct SyncTests {
             list.sites.removeAll()
             try list.save(web.nginx(), in: FileTransaction())
         }
-        web.clock.advance(days: 80)
-        _ = try web.syncAll()
+        var request = Renewal.Options()
+        request.isForced = true
+        var options = SiteSync.Options()
+        options.checksAll = true
+        let machine = try web.machine()
+        _ = try RenewingSync(machine, options, request: request) { try machine.syncedSites() }.run()
         #expect(web.orders == before + 1)
     }
 

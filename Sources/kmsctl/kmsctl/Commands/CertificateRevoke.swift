@@ -125,7 +125,9 @@ struct CertificateRevoke: ParsableCommand {
         } catch var failure as CommandFailure {
             failure.message =
                 "serial \(revoked.serial) is revoked, but other machines do not know that: \(failure.message)"
-            failure.remedy = "Repeat this command, with a credential that can store the chain."
+            let credential = failure.isRefusal ? ", with a credential that can store the chain" : ""
+            let remedies = [failure.isRefusal ? nil : failure.remedy, "Repeat this command\(credential)."]
+            failure.remedy = remedies.compactMap(\.self).joined(separator: " ")
             throw failure
         }
     }

@@ -169,7 +169,8 @@ struct ServerCommand: ParsableCommand {
 
         /// A mistyped or forgotten --group would import the keys again.
         private func noteOtherGroups(than created: ServerGroup, _ kms: any KeyManager) throws {
-            let others: [String] = try kms.groupNames().filter { $0 != created.name }
+            let unshared = try kms.authorityGroups().flatMap { [$0, KeyGroup.authorityPrefix + $0] } + [created.name]
+            let others: [String] = try kms.groupNames().filter { !unshared.contains($0) }
             guard !others.isEmpty, try group != nil || !kms.servers(including: []).isEmpty else { return }
             Output.note(
                 "there was no group \"\(created.name)\", so it was created. Existing groups: \(Output.firstFew(others))."

@@ -97,7 +97,7 @@ struct SiteRotate: ParsableCommand {
         var batch = SiteBatch(namesSites: all || own.sites.count > 1)
         let jobs = batch.map(own.sites, \.title) { site in
             let access = try SelfRenewedSite(site, of: own)
-            if !compromised { try own.provideKey(site.key ?? site.name, for: site) }
+            try own.provideKey(site.key ?? site.name, for: site)
             return try plan(access.stored(), access)
         }
         try SelfRenewal.explainingDenial { try rotate(jobs, &batch) {} }

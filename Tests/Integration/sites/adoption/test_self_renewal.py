@@ -137,8 +137,8 @@ def test_a_site_that_is_newer_than_the_restored_kms(web, is_advised):
     web("sync")
     lost = web.served(name)
     web.restore_kms()
-    command = advice(web("sync", code=5), "site rotate") if is_advised else ["site", "rotate", name]
-    assert "needs an administrator" in kmsctl(web, *command, code=4)
+    command = advice(web("sync", code=5), "--key") if is_advised else ["site", "rotate", name]
+    assert "needs an administrator" in kmsctl(web, *command, code=1)
     as_administrator(web, *command)
     assert web.served(name).public_key() != lost.public_key() and web("sync") == ""
 
