@@ -57,6 +57,7 @@ final class SimulatedServer {
     private(set) var onCall: () -> Void = {}
     /// Called while the CA works on an order.
     var onOrder: () throws -> Void = {}
+    private var whileWaiting: (Bool) -> Void = { _ in }
     /// Another program that serves the site, and whether kmsctl finds NGINX beside it.
     var program: SimulatedProgram?
     var hasNginx = true
@@ -181,7 +182,10 @@ final class SimulatedServer {
         let context = try TestContext.get()
         var settings = MachineSettings(
             rules: CertificateRules(in: context, anchors: TrustAnchors([], in: context)) { self.clock.time })
-        settings.acmeClient = { _ in self }
+        settings.acmeClient = { acme in
+            self.whileWaiting = acme.whileWaiting
+            return self
+        }
         return settings
     }
 
@@ -339,6 +343,7 @@ extension SimulatedServer: Issuer {
         onCall()
         defer { onCall() }
         try onOrder()
+        whileWaiting(true)
         guard isCAUp else { throw CommandFailure(.issuance, "the CA is down") }
         guard failingNames.isDisjoint(with: names.map(\.text)) else {
             throw CommandFailure(.issuance, "the challenge has failed")

@@ -168,6 +168,17 @@ struct SyncTests {
         #expect(locks == [false])
     }
 
+    @Test(arguments: [0, 60_000]) func aLongOrderIsInterruptedByASync(milliseconds: Int) throws {
+        let web = try SimulatedServer(.adoptedWithRenewal, isListed: true)
+        let reporting = ReportingKMS(web.kms)
+        let machine = try web.machine(reporting)
+        web.clock.advance(days: 61)
+        let sync = RenewingSync(machine, SiteSync.Options()) { try machine.syncedSites() }
+        sync.syncMilliseconds = milliseconds
+        #expect(try sync.run().outcomes.first?.completed == .deploy)
+        #expect(reporting.reports.count == (milliseconds == 0 ? 3 : 2))
+    }
+
     @Test func aSiteThatIsRemovedDuringAnotherOrderGetsNone() throws {
         let admin = try SimulatedOperator(sites: ["a", "b"])
         admin.useSelfRenewal()

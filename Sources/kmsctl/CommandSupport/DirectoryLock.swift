@@ -8,11 +8,12 @@ package enum DirectoryLock {
     ///   - isShared: others can hold a shared lock at the same time.
     package static func holding<Result>(
         _ directory: String, file: String = ".kmsctl.lock", isInherited: Bool, isShared: Bool = false,
-        _ body: () throws -> Result
+        waits: Bool = true, _ body: () throws -> Result
     ) throws -> Result {
         let path = "\(directory)/\(file)"
         guard let lock = FileLock(file: path, isInherited: isInherited) else { throw PrivateFile.failure(path) }
         if lock.take(isShared: isShared) != .taken {
+            guard waits else { throw CommandFailure(.temporary, "another run of kmsctl holds \(path)") }
             Output.note(
                 "waiting for another run of kmsctl, such as a timer's sync or renewal, to release \(path); that usually takes less than a minute"
             )

@@ -10,6 +10,9 @@ import OpenSSLCrypto
 
 /// A web server as the renewer of its own sites. Their chains are in its folder, and its own credential signs the CSRs.
 package struct ServerRenewer {
+    /// Is called again and again while lego works on a task.
+    package var whileWaiting: () -> Void = {}
+
     private let host: MachineSettings
     private let option: String
     private let directory: String
@@ -31,7 +34,9 @@ package struct ServerRenewer {
     ) -> RenewalTask {
         let site = status.site
         var task = RenewalTask(site.name, chain: status.observation.storedChain, turn: turn) {
-            try job(for: site, connect: connect)
+            var job = try job(for: site, connect: connect)
+            job.acme?.whileWaiting = { _ in whileWaiting() }
+            return job
         }
         task.options = {
             // Other commands work while the earlier orders run.

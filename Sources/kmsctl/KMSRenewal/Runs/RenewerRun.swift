@@ -37,8 +37,6 @@ package final class RenewerRun {
         package var failure: CommandFailure? { if case .failed(let failure) = event { failure } else { nil } }
     }
 
-    /// After it, no further site is begun.
-    package var deadline: Deadline?
     /// Whether it is a timer's run of all sites, which leaves a busy one to the next run.
     var isRoutine: Bool = false
     /// Gets each site as soon as it is done.
@@ -89,7 +87,7 @@ package final class RenewerRun {
     }
 
     private func work() throws {
-        while interruption == nil, deadline?.isOver != true, let task = queue.popFirst() {
+        while interruption == nil, let task = queue.popFirst() {
             var outcome = Outcome(key: task.name, chain: task.chain, event: .unchanged)
             outcome.result = task.result
             results[task.name] = results[task.name] ?? outcome

@@ -15,6 +15,9 @@ struct FormerKeys {
     /// Why the file could not be read. That must not stop sync, so status reports it.
     private(set) var failure: CommandFailure?
 
+    /// Whether a site of this run has lost its key. It may serve a noted one only after its next order.
+    private var awaitsReturn: Bool = false
+
     init(_ machine: Machine) {
         for path in machine.servers.map(\.formerKeysFile) where PrivateFile.exists(path) {
             do {
@@ -36,6 +39,7 @@ struct FormerKeys {
         let returns = statuses.map(\.observation).compactMap { seen -> String? in
             guard let installed = seen.installed, let keys = seen.keys, keys.canSign[installed.publicKeyInfo] == nil
             else { return nil }
+            awaitsReturn = true
             // A chain file outlives the restore, so only its history has the earlier key.
             return ([seen.storedChain].compactMap(\.self) + seen.history).first { chain in
                 keys.canSign[chain.publicKeyInfo] == true && chain.validity.lowerBound < installed.validity.lowerBound
@@ -46,7 +50,7 @@ struct FormerKeys {
 
     /// Forgets the keys that none of these sites serves.
     mutating func keep(forSites sites: [InstalledSite]) throws {
-        guard !digests.isEmpty else { return }
+        guard !digests.isEmpty, !awaitsReturn else { return }
         let managed = sites.filter(\.isManaged)
         let served = managed.compactMap { try? CertificateChain(file: $0.certificateFile).publicKeyDigest }
         // A file that cannot be read may have such a key.

@@ -89,14 +89,14 @@ package final class Machine {
     package func reread() { knownEntries = nil }
 
     /// Excludes other commands that change its servers. `body` sees the machine as they have left it.
-    package func whileLocked<Value>(_ body: () throws -> Value) throws -> Value {
+    package func whileLocked<Value>(waits: Bool = true, _ body: () throws -> Value) throws -> Value {
         let directory = stateDirectory
         guard access(directory, W_OK) == 0 else {
             throw CommandFailure(.input, "cannot write to \(directory)", remedy: "Run this command as root.")
         }
         // A server's workers must be able to read lego's challenge files.
         umask(0o022)
-        return try DirectoryLock.holding(directory, isInherited: false) {
+        return try DirectoryLock.holding(directory, isInherited: false, waits: waits) {
             isLocked = true
             state = .load(prefix: statePrefix)
             reread()

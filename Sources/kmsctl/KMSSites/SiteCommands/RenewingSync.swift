@@ -11,18 +11,17 @@ import KMSSupport
 ///
 /// Only the syncs hold the machine's lock, so a slow CA delays no deployment and no rollback.
 package final class RenewingSync {
-    /// The latest sync. Its outcomes also have what the first one has deployed.
+    /// The latest sync. Its outcomes also have what the earlier ones have deployed.
     package private(set) var last: SiteSync?
     /// What the machine needs before its sites are chosen. It runs once, with the lock.
     package var prepare: () throws -> Void = {}
+    /// The timer starts no second run, so long orders are interrupted by a sync after this time.
+    package var syncMilliseconds: Int = Int(FleetClock.reportInterval) * 1_000
 
     private let machine: Machine
     private var options: SiteSync.Options
     private let request: Renewal.Options
     private let choose: () throws -> [InstalledSite]
-
-    /// Later orders wait for the next run, so that the finished ones are deployed.
-    private static var orderMilliseconds: Int { 600_000 }
 
     private var asksForOrder: Bool { request.isForced || !request.names.isEmpty }
 
@@ -57,15 +56,8 @@ package final class RenewingSync {
     package func run() throws -> SiteSync {
         let first = try machine.whileLocked { try sync(begin()) }
         options.renewals = try renew(after: first)
-        guard first.outcomes.contains(where: isOutdated) else { return first }
-
-        let second = try machine.whileLocked { try sync(choose()) }
-        second.configuredFiles = (first.configuredFiles + second.configuredFiles).unique
-        let completed = Dictionary(first.outcomes.map { ($0.site.name, $0.completed) }) { first, _ in first }
-        for outcome in second.outcomes where outcome.completed == nil {
-            outcome.completed = completed[outcome.site.name].flatMap(\.self)
-        }
-        return second
+        guard first.outcomes.contains(where: isOutdated) else { return last ?? first }
+        return try machine.whileLocked { try sync(choose()) }
     }
 
     /// Returns the chosen sites, if the request suits them.
@@ -90,9 +82,25 @@ package final class RenewingSync {
     }
 
     private func sync(_ sites: [InstalledSite]) throws -> SiteSync {
+        let earlier = last
         let sync = newSync()
         _ = try sync.run(sites)
+        guard let earlier else { return sync }
+        sync.configuredFiles = (earlier.configuredFiles + sync.configuredFiles).unique
+        let completed = Dictionary(earlier.outcomes.map { ($0.site.name, $0.completed) }) { first, _ in first }
+        for outcome in sync.outcomes where outcome.completed == nil {
+            outcome.completed = completed[outcome.site.name].flatMap(\.self)
+        }
         return sync
+    }
+
+    /// A command that has the machine's lock may be waiting for this order, so this must not wait for that command.
+    private func syncDuringOrder() {
+        do {
+            _ = try machine.whileLocked(waits: false) { try sync(choose()) }
+        } catch {
+            Output.note("warning: no sync during the order. \(CommandFailure(error).sentence)")
+        }
     }
 
     private func turn(of status: SiteStatus) -> RenewalTask.Turn {
@@ -107,9 +115,15 @@ package final class RenewingSync {
         let byTurn = Dictionary(grouping: sync.outcomes.map(\.status), by: turn)
         let statuses = byTurn[.now, default: []] + byTurn[.routine, default: []]
         guard !statuses.isEmpty else { return [:] }
-        let renewer = ServerRenewer(try machine.nginx.nginx, machine.settings)
+        var renewer = ServerRenewer(try machine.nginx.nginx, machine.settings)
+        var nextSync = Deadline(milliseconds: syncMilliseconds)
+        renewer.whileWaiting = { [self] in
+            guard nextSync.isOver else { return }
+            syncDuringOrder()
+            nextSync = Deadline(milliseconds: syncMilliseconds)
+        }
         var outcomes: [RenewerRun.Outcome] = []
-        let deadline = Deadline(milliseconds: Self.orderMilliseconds)
+
         // The outage of one slot's KMS ends only its own run.
         for label in statuses.map(\.site.slot).unique {
             guard let slot = sync.observer.slot(labeled: label) else { continue }
@@ -117,7 +131,7 @@ package final class RenewingSync {
                 renewer.task(for: $0, request, turn: turn(of: $0), connect: slot.kms)
             }
             let run = RenewerRun { tasks }
-            run.deadline = deadline
+
             // The site that has met the outage has its failure.
             try? run.run()
             outcomes += run.outcomes.filter { $0.advice != nil || $0.failure != nil }

@@ -74,7 +74,14 @@ package struct SelfRenewal {
     // MARK: Names
 
     package func add(_ names: [AlternativeName], allowsDowngrade: Bool) throws -> [SiteSync.Outcome] {
-        try sites.flatMap { site in
+        if let site = sites.first(where: { PrivateFile.isMissingOrEmpty($0.certificateFile) }) {
+            throw CommandFailure(
+                .input, "\(site.certificateFile) is not written yet; nothing was changed",
+                remedy:
+                    "Name it in the site's server block, run `kmsctl nginx sync\(nginx.option)`, and repeat this command."
+            )
+        }
+        return try sites.flatMap { site in
             var renewal = Renewal.Options()
             let current = try CertificateChain(file: site.certificateFile).names
             renewal.names = current + names.notCovered(by: current)
@@ -162,7 +169,7 @@ package struct SelfRenewal {
 
     /// Generates a key of the site's type, unless it exists. A restored KMS can lack even the site's own.
     package func provideKey(_ name: String, for site: InstalledSite) throws {
-        guard try Observer(machine(nginx)).slot(of: site)?.kms().existing(name) == nil else { return }
+        guard try Observer(machine(nginx)).slot(of: site)?.object(name) == nil else { return }
         try asAdministrator(of: site) { kms in
             guard try kms.existing(name) == nil else { return }
             let chain = try (try? site.store?.readFile()) ?? CertificateChain(file: site.certificateFile)

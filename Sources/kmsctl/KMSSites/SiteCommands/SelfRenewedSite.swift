@@ -61,29 +61,38 @@ package final class SelfRenewedSite: SiteRenewer, RotationAccess {
         options.newKey = name == site.key ? nil : name
         options.isForced = true
         if let failure = try server.sync(installed, options).compactMap(\.failure).first { throw failure }
-        let chain = try kms().current(site).chain
-        if options.newKey == nil { replaceStoredChain(by: chain, of: key) }
-        return chain
+        return try kms().current(site).chain
     }
 
-    /// A server that loses its folder starts with the chain in the KMS, which is of no use once its key is revoked.
-    private func replaceStoredChain(by chain: CertificateChain, of key: Sobject) {
+    /// A server that loses its folder starts with the chain in the KMS, so that must exist, and not be a stolen key's.
+    private func repairStoredChain() {
         do {
+            guard let chain = try installed.store?.readFile(), let own = installed.entry?.record else { return }
+            let name = installed.key ?? installed.name
+            let state = try state(ofKey: name)
+            guard chain.keyName ?? name == name, !state.isConfirmedStolen(publicKey: chain.publicKeyDigest) else {
+                return
+            }
             try server.connect(for: installed).closing { kms in
-                let name = kms.name(of: key)
-                guard kms.storesChains, let record = try kms.chain(ofKey: name)?.notes.site, record.renewal == .server
-                else { return }
+                guard kms.storesChains, let key = try kms.version(ofKey: name, for: chain) else { return }
+                let old = try kms.chain(ofKey: name)
+                if let old,
+                    old.notes.site?.renewal != .server || !state.isConfirmedStolen(publicKey: old.publicKeyDigest)
+                {
+                    return
+                }
                 var stored = try CertificateChain(chain.leaf, candidates: chain.certificates, in: rules.context)
-                stored.notes.site = record
+                stored.notes.site = old?.notes.site ?? own
                 try ChainStore(file: nil).write(stored, name: name, key: key, kms)
             }
         } catch {
-            Output.note("warning: the KMS keeps the old key's certificate. \(CommandFailure(error).sentence)")
+            Output.note("warning: the KMS has no usable certificate of this site. \(CommandFailure(error).sentence)")
         }
     }
 
     /// A timer's run may have stored the chain, and not deployed it yet.
     package func syncThisMachine(for site: StoredSite) -> Bool {
+        repairStoredChain()
         let outcomes = (try? server.sync(installed, Renewal.Options())) ?? []
         return !outcomes.isEmpty
             && outcomes.allSatisfy { $0.failure == nil && !$0.status.observation.ignoresStoredChain }

@@ -77,6 +77,19 @@ def test_a_name_that_is_added_to_the_block(web):
     web.served("new.example.com")
 
 
+def test_a_name_waits_for_the_block_of_each_certificate(web):
+    as_administrator(web, "site", "add", HOST, "--key-type=RSA-2048", "--key=second")
+    before = web.served()
+    assert "server block" in kmsctl(web, "site", "add", HOST, "new.example.com", code=2) and web.served() == before
+
+
+def test_a_rollback_to_the_previous_key_is_not_stale(web):
+    kmsctl(web, "site", "renew", HOST)
+    as_administrator(web, "site", "rotate", HOST)
+    web.cert("rollback")
+    assert "stale" not in output_of(web.kms.run_kmsctl("site", "list", "--group", web.name))
+
+
 def test_a_mistyped_name_leaves_no_failure(web, pebble):
     pebble.resolve("typo.example.com", "127.0.0.9")
     names = [f"--domain={name}" for name in (HOST, OTHER, "typo.example.com")]
@@ -141,6 +154,7 @@ def test_a_site_that_is_newer_than_the_restored_kms(web, is_advised):
     assert "needs an administrator" in kmsctl(web, *command, code=1)
     as_administrator(web, *command)
     assert web.served(name).public_key() != lost.public_key() and web("sync") == ""
+    assert is_advised or web.kms.json("key", "show", "blog-example-com-cert")
 
 
 def test_nothing_has_a_chain_anymore(web, pebble):
