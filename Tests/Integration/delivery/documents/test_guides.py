@@ -88,7 +88,12 @@ def test_the_tutorial(center):
     start_kmsd(center)
     center.follow(center.kms, TUTORIAL, "server add")
     center.hand_over(web)
-    for machine, words in ((web, "nginx adopt"), (web, "curl"), (center.kms, "kmsctl audit"), (web, "kmsctl status")):
+    for machine, words in (
+        (web, "nginx adopt"),
+        (web, "Check the result: curl"),
+        (center.kms, "kmsctl audit"),
+        (web, "kmsctl status"),
+    ):
         center.follow(machine, TUTORIAL, words, www="first")
 
 
@@ -168,10 +173,10 @@ def test_a_wrong_certificate_on_one_server(center):
 
 def test_a_stolen_key_on_one_server(center):
     web, old = center.servers["web1"], served(center)
-    key = re.search(r"Kid +(\S+)", center.follow(center.kms, EMERGENCIES, "key rotate"))[1]
-    center.follow(web, EMERGENCIES, "--previous")
-    center.follow(center.kms, EMERGENCIES, "key revoke", OLD_KEY_ID=key)
-    assert "Compromised" in center.kms.shell(f"kmsctl key show {key}")
+    web.shell("kmsctl login --endpoint https://kms.example.com:8443 --ca-file ca.pem --user admin@localhost")
+    center.follow(web, EMERGENCIES, "A stolen key: site rotate")
+    web.shell("kmsctl logout")
+    assert "Compromised" in center.kms.shell("kmsctl key list --all")
     assert center.is_revoked(old) and not center.is_revoked(served(center))
 
 
@@ -285,7 +290,7 @@ def test_a_stolen_key_on_many_servers(center):
     """Only the renewer has ordered this site's certificates."""
     old = served(center, SHOP)
     with center.syncing():
-        center.follow(center.kms, EMERGENCIES, "With a renewer: site rotate", **{WWW: SHOP})
+        center.follow(center.kms, EMERGENCIES, "A stolen key: site rotate", **{WWW: SHOP})
     assert center.is_revoked(old) and not center.is_revoked(served(center, SHOP))
 
 
