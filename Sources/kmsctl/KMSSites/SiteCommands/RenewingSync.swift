@@ -41,7 +41,9 @@ package final class RenewingSync {
     package func plan() throws -> [(status: SiteStatus, steps: [SiteStep])] {
         try machine.whileLocked {
             let sites = try begin()
-            return try newSync().plan(sites).map { status in
+            let sync = SiteSync(machine, options: options)
+            last = sync
+            return try sync.plan(sites).map { status in
                 let seen = status.observation
                 if let failure = request.droppedNames(of: seen.storedChain) { throw failure }
                 let isMoved = request.newKey != nil && request.newKey != seen.keyName
@@ -75,16 +77,13 @@ package final class RenewingSync {
         return sites
     }
 
-    private func newSync() -> SiteSync {
-        let sync = SiteSync(machine, options: options)
-        last = sync
-        return sync
-    }
-
     private func sync(_ sites: [InstalledSite]) throws -> SiteSync {
         let earlier = last
-        let sync = newSync()
+        let sync = SiteSync(machine, options: options)
+        // One that fails must not hide what an earlier one has deployed.
+        last = earlier ?? sync
         _ = try sync.run(sites)
+        last = sync
         guard let earlier else { return sync }
         sync.configuredFiles = (earlier.configuredFiles + sync.configuredFiles).unique
         let completed = Dictionary(earlier.outcomes.map { ($0.site.name, $0.completed) }) { first, _ in first }
