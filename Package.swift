@@ -33,6 +33,7 @@ let package = Package(
         .headers("CCurl", apt: ["libcurl4-openssl-dev"]),
         .headers("CLibSSL", apt: ["libssl-dev"], pkgConfig: "openssl"),
         .headers("COpenSSL", apt: ["libssl-dev"], pkgConfig: "openssl"),
+        .headers("CNettle", apt: ["nettle-dev"]),
         .headers("CQRCode", apt: ["libqrcodegen-dev"]),
         .headers("CStorage", apt: ["libsqlite3-dev", "zlib1g-dev"]),
         .support("CForkSupport"),
@@ -80,7 +81,7 @@ let package = Package(
         .source(
             "KMSStore", in: .kmsd,
             dependencies: Layer.base + [
-                "CStorage",
+                "CNettle", "CStorage",
                 .product(name: "GRDB", package: "GRDB.swift"),
                 .product(name: "GRDBSQLite", package: "GRDB.swift"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),

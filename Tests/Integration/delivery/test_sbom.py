@@ -41,6 +41,7 @@ def test_nothing_is_missing(about, binaries, root):
     notices = (about / "libraries.txt").read_text()
     entries = {one["name"]: one for one in json.loads((about / "sbom.cdx.json").read_text())["components"]}
     assert "NOASSERTION" not in notices and "libcrypto.so.3" in entries
+    assert ("libhogweed.so.6" in entries) == (about.name == "kmsd")
     for name, entry in entries.items():
         if ".so" not in name:
             assert f"{name} {entry['version']}: {entry['licenses'][0]['expression']}\n" in notices

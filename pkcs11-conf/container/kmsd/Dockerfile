@@ -3,7 +3,7 @@ FROM debian:12-slim
 
 RUN apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends \
-        ca-certificates curl libcurl4 libsqlite3-0 libssl3 libstdc++6 \
+        ca-certificates curl libcurl4 libhogweed6 libsqlite3-0 libssl3 libstdc++6 \
  && rm -rf /var/lib/apt/lists/* \
  && useradd --system --uid 999 --home-dir /var/lib/kmsd --shell /usr/sbin/nologin kmsd \
  && install -d -o kmsd -g kmsd -m 0700 /var/lib/kmsd /var/lib/kmsd-key /var/lib/kmsd/backup \

@@ -80,7 +80,7 @@ package final class CryptoEngine: Sendable {
         let publicKey = object.pubKey.flatMap { try? PublicKey(subjectPublicKeyInfo: Array($0), in: context) }
         let privateKey: PrivateKey? =
             if let secret, isAsymmetric { try PrivateKey(der: secret, in: context) } else { nil }
-        return LoadedKey(
+        return try LoadedKey(
             object: object, privateKey: privateKey, publicKey: publicKey,
             secret: secret.flatMap { !isAsymmetric && object.objType.isSymmetric(length: $0.count) ? $0 : nil })
     }
@@ -90,27 +90,6 @@ package final class CryptoEngine: Sendable {
     }
 
     package func randomBytes(_ count: Int) throws(CryptoError) -> [UInt8] { try Random.bytes(count, in: context) }
-}
-
-/// A security object with its parsed keys. A class, because to copy an object's many fields for each use takes longer
-/// than to look it up.
-package final class LoadedKey: Sendable {
-    package let object: Sobject
-    package let privateKey: PrivateKey?
-    package let publicKey: PublicKey?
-    /// Of the public key; nil without one and for kinds that cannot be used.
-    package let kind: KeyKind?
-    /// The bytes of an AES, DES3, HMAC or SECRET object. nil for a SECRET of more than about 4000 bytes, which serves
-    /// no operation but export and wrapping: such do not belong into a cache.
-    package let secret: Secret?
-
-    fileprivate init(object: Sobject, privateKey: PrivateKey?, publicKey: PublicKey?, secret: Secret?) {
-        self.object = object
-        self.privateKey = privateKey
-        self.publicKey = publicKey
-        kind = try? publicKey?.kind()
-        self.secret = secret
-    }
 }
 
 extension ObjectType {

@@ -56,7 +56,7 @@ COMMANDS = {
 def test_install_upgrade_and_remove(kind, pack, tmp_path):
     install, upgrade, remove = COMMANDS[kind]
     with bare_server("bookworm", tmp_path / "machine") as server:
-        server.shell("apt-get install rpm curl libsqlite3-0")
+        server.shell("apt-get install rpm curl libhogweed6 libsqlite3-0")
         put_packages(server, pack(kind))
         server.shell(install)
         server.shell(BEGIN + LOOK + CONTENT)
@@ -79,7 +79,7 @@ def test_install_upgrade_and_remove(kind, pack, tmp_path):
 
 def test_from_the_archive_to_packages(pack, tmp_path):
     with bare_server("bookworm", tmp_path / "machine") as server:
-        server.shell("apt-get install curl libsqlite3-0")
+        server.shell("apt-get install curl libhogweed6 libsqlite3-0")
         put_packages(server, pack("tarball"))
         server.shell(COMMANDS["tarball"][0] + BEGIN)
         put_packages(server, pack("deb"))

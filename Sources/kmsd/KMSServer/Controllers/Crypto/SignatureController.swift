@@ -53,7 +53,8 @@ struct SignatureController {
     private func work(_ body: SignRequest, of request: QuickRequest, index: Int?) throws -> QuickWork? {
         guard let key = try core.knownKey(body.key, for: .sign, by: request.principal) else { return nil }
         let signing = try Signing(body, key, core.engine)
-        return QuickWork(length: signing.length) { [core, origin = request.origin, principal = request.principal] in
+        return QuickWork(length: key.kind?.signatureLength ?? .short) {
+            [core, origin = request.origin, principal = request.principal] in
             guard let answer = try? signing.answer() else { return nil }
             let event = signing.event(origin, principal, core)
             guard let index else { return QuickAnswer(json: answer.json.finish(), event: event) }
@@ -80,20 +81,15 @@ struct SignatureController {
 /// A signature that is allowed and possible.
 private struct Signing: Sendable {
     private let key: LoadedKey
-    private let privateKey: PrivateKey
     private let rules: SignatureRules
 
     init(_ request: SignRequest, _ key: LoadedKey, _ engine: CryptoEngine) throws {
         self.key = key
         rules = try SignatureRules(key: key, request, engine: engine)
-        guard let privateKey = key.privateKey else { throw KMSError.badRequest("The object has no private key") }
-        self.privateKey = privateKey
     }
 
-    var length: QuickWork.Length { privateKey.kind.signatureLength }
-
     func answer() throws -> SignResponse {
-        let signature = try privateKey.sign(rules.input, algorithm: rules.algorithm)
+        let signature = try key.sign(rules.input, algorithm: rules.algorithm)
         return SignResponse(kid: key.object.kid, signature: .init(signature))
     }
 
@@ -109,6 +105,7 @@ extension KeyKind {
         // The curves for which OpenSSL has code of their own.
         case .ec(.nistP256), .ec(.ed25519): .short
         case .rsa(let bits, _) where bits <= 2048: .middle
+        case .ec(.nistP384): .middle
         case .ec, .rsa, .seeded: .long
         }
     }

@@ -42,12 +42,12 @@ struct CSRController {
         _ names: [AlternativeName], replacing replaced: Certificate?, _ context: KMSContext, _ principal: Principal
     ) async throws -> String {
         let key = try await core.key(SobjectDescriptor(kid: context.kid), for: .sign, by: principal)
-        guard let privateKey = key.privateKey, let publicKey = key.publicKey else {
+        guard key.privateKey != nil, let publicKey = key.publicKey else {
             throw KMSError.badRequest("The object has no private key")
         }
         let used = try SignatureRules.ofCertificate(key, hash: nil, engine: core.engine)
         let pem = try SigningRequest.pem(names: names, replacing: replaced, key: publicKey, in: core.engine.context) {
-            try privateKey.sign($0, algorithm: $1)
+            try key.sign($0, algorithm: $1)
         }
         try await core.recordUse(.signedRequest, key.object, used.label, context, principal)
         return pem
