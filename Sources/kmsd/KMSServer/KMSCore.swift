@@ -44,13 +44,17 @@ package final class KMSCore: Sendable {
     let forwarder: Locked<AuditForwarder?> = Locked(nil)
     /// Tests today's settings and TLS files.
     let startRehearsal: Locked<@Sendable () async throws -> NextStart> = Locked({ .passes })
-    /// For work that takes longer than a signature: key generation, password hashes, checks of imported keys. It must
-    /// hold up neither the event loops nor Swift's own threads, of which there is one per core.
+    /// For password hashes and the disk. They must hold up neither the event loops nor Swift's own threads, of which
+    /// there is one per core.
     package let blocking: NIOThreadPool
+    let keyUse: WorkQueue
+    let keyMaking: WorkQueue
 
     package init(
         store: DataStore, flushAudit: AuditLog.Flush = .soon, limits: Limits = Limits(), logger: Logger,
-        blocking: NIOThreadPool = .singleton, logSearchLimit: Duration = LogReaders.defaultLimit,
+        blocking: NIOThreadPool = .singleton, keyUseThreads: NIOThreadPool = WorkQueue.keyUseThreads,
+        keyMakingThreads: NIOThreadPool = WorkQueue.keyMakingThreads,
+        logSearchLimit: Duration = LogReaders.defaultLimit,
         throttleClock: @escaping @Sendable () -> ContinuousClock.Instant = { ContinuousClock.now }
     ) throws {
         pool = store.pool
@@ -81,6 +85,8 @@ package final class KMSCore: Sendable {
         codeThrottle = LoginThrottle(rules: codeRules, now: throttleClock)
         metrics = Metrics()
         connections = Connections(limits: limits, metrics: metrics)
+        keyUse = WorkQueue(on: keyUseThreads, limit: limits.waitingOperations, connections, metrics)
+        keyMaking = WorkQueue(on: keyMakingThreads, limit: limits.waitingOperations, connections, metrics)
     }
 
     package var authenticator: Authenticator {

@@ -75,7 +75,7 @@ struct RightsInTimeTests {
         _ body: @Sendable @escaping (TestKMS, Gate) async throws -> Void
     ) async throws {
         let gate = Gate()
-        try await TestKMS.run(blocking: gate.pool) { kms in try await body(kms, gate) }
+        try await TestKMS.run(slow: gate.pool) { kms in try await body(kms, gate) }
         try await gate.pool.shutdownGracefully()
     }
 

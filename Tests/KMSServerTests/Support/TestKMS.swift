@@ -27,27 +27,32 @@ struct TestKMS {
     /// The source address of the requests.
     var clientAddress: SocketAddress?
 
-    /// - Parameter blocking: where keys are made and passwords hashed.
+    /// - Parameters:
+    ///   - blocking: where passwords are hashed.
+    ///   - slow: where keys are made, and slow operations run.
     static func run(
-        flush: AuditLog.Flush = .soon, blocking: NIOThreadPool = .singleton,
+        flush: AuditLog.Flush = .soon, blocking: NIOThreadPool = .singleton, slow: NIOThreadPool? = nil,
         _ body: @Sendable @escaping (TestKMS) async throws -> Void
     ) async throws {
         raiseFileLimit()
         let directory = try TestDirectory.make()
         defer { directory.remove() }
-        try await run(on: directory, flush: flush, blocking: blocking, body)
+        try await run(on: directory, flush: flush, blocking: blocking, slow: slow, body)
     }
 
     /// On a directory that outlives the run.
     static func run(
         on directory: DataDirectory, flush: AuditLog.Flush = .soon, blocking: NIOThreadPool = .singleton,
+        slow: NIOThreadPool? = nil,
         _ body: (TestKMS) async throws -> Void
     ) async throws {
         let store = try DataStore.open(directory, masterKey: MasterKeySource())
         // Neither a login delay nor a search of the audit log may expire while other tests occupy Swift's threads.
         let now = ContinuousClock.now
         let core = try KMSCore(
-            store: store, flushAudit: flush, logger: logger, blocking: blocking, logSearchLimit: .seconds(3_600),
+            store: store, flushAudit: flush, logger: logger, blocking: blocking,
+            keyUseThreads: slow ?? WorkQueue.keyUseThreads, keyMakingThreads: slow ?? WorkQueue.keyMakingThreads,
+            logSearchLimit: .seconds(3_600),
             throttleClock: { now })
         core.status.become(.serving)
         try await body(TestKMS(core: core, directory: directory, responder: Routes.router(for: core).buildResponder()))

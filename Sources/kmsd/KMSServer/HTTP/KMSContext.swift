@@ -20,6 +20,9 @@ package struct KMSContext: RequestContext {
     package var clientAddress: String? { origin.clientAddress }
     package var started: ContinuousClock.Instant { origin.started }
 
+    /// Nil if the connection is not counted.
+    func connection(among connections: Connections) -> Connections.Connection? { connections.connection(of: channel) }
+
     /// Lets a long body come in.
     func askForBody() { channel.triggerUserOutboundEvent(BodyLimit.Wanted(), promise: nil) }
 

@@ -5,6 +5,8 @@ package final class Metrics: Sendable {
     package let requests = RequestMetrics()
     /// Being answered.
     package let inFlight = Gauge()
+    /// In the queues for slow operations.
+    package let waitingOperations: Gauge = Gauge()
     /// Of the long bodies of these requests.
     let bodyBytes = Gauge()
     /// Answered 503 because so many others, or so long ones, were being answered.
@@ -24,4 +26,7 @@ package final class Metrics: Sendable {
     let storedCertificates = CertificateExpiry()
 
     package init() {}
+
+    /// Returns how many requests count against their limit. Slow operations have their own, and keep no login out.
+    func addRequest() -> Int { inFlight.add(1) - waitingOperations.value }
 }

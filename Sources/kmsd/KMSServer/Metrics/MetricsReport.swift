@@ -57,6 +57,9 @@ struct MetricsReport {
             "kmsd_request_duration_seconds", "Time from request headers to response.", requests.duration, scale: 1e9)
         out.add("kmsd_requests_in_flight", .gauge, "Requests in progress.", core.metrics.inFlight.value)
         out.add(
+            "kmsd_waiting_operations", .gauge, "Slow operations that wait for a thread.",
+            core.metrics.waitingOperations.value)
+        out.add(
             "kmsd_request_body_bytes", .gauge, "Body bytes of requests in progress, excluding small bodies.",
             core.metrics.bodyBytes.value)
         out.add(

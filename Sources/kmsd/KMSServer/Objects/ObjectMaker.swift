@@ -28,7 +28,7 @@ struct ObjectMaker: Sendable {
         before: @escaping @Sendable (Database, Sobject) throws -> String = { _, _ in "" },
         material: @escaping @Sendable () throws -> KeyMaterial
     ) async throws -> Sobject {
-        let material = try await core.blocking.runIfActive(material)
+        let material = try await core.keyMaking.perform(for: draft.principal, context, material)
         var object = try draft.object(material)
         guard !draft.isTransient else {
             try await core.pool.read { [core] db in

@@ -13,6 +13,7 @@ package final class Connections: Sendable {
         fileprivate let address: String
         /// Nanoseconds of `NIODeadline`; 0 while a request is under way.
         private let waitingSince: Atomic<UInt64>
+        private let isInputClosed: Atomic<Bool> = Atomic(false)
 
         fileprivate init(_ channel: any Channel, _ address: String) {
             self.channel = channel
@@ -24,6 +25,11 @@ package final class Connections: Sendable {
             let since = waitingSince.load(ordering: .relaxed)
             return since == 0 ? nil : since
         }
+
+        /// Whether the client has closed the connection, or its side of it.
+        var hasLeft: Bool { isInputClosed.load(ordering: .relaxed) }
+
+        func leave() { isInputClosed.store(true, ordering: .relaxed) }
 
         func becomeBusy() { waitingSince.store(0, ordering: .relaxed) }
 

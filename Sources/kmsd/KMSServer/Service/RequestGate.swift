@@ -26,7 +26,7 @@ package struct RequestGate: HTTPResponder {
     }
 
     package func respond(to request: Request, context: KMSContext) async throws -> Response {
-        let count = core.metrics.inFlight.add(1)
+        let count = core.metrics.addRequest()
         defer { core.metrics.inFlight.add(-1) }
         var response: Response
         if count > limit {

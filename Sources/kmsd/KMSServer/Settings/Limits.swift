@@ -31,6 +31,9 @@ package struct Limits: Sendable {
     /// Each connection may belong to a worker with its own session, and all workers to one app.
     var sessionsPerOwner: Int { max(connections, 1_000) }
 
+    /// Of each queue for slow operations. Every batch fits into an empty one.
+    var waitingOperations: Int { max(requests, BatchController.limit) }
+
     package init() {}
 }
 

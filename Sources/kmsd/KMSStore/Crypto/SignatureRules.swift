@@ -4,7 +4,7 @@ package import KMSModel
 internal import OpenSSLCrypto
 
 /// Turns what a request says of a signature into an algorithm and its input, or into a sentence why not.
-package struct SignatureRules {
+package struct SignatureRules: Sendable {
     package var algorithm: SigningAlgorithm
     /// The digest; for EdDSA the message itself.
     package var input: [UInt8]

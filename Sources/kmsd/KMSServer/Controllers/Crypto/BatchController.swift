@@ -62,6 +62,10 @@ struct BatchController {
                     for position in items.indices { group.addTask { try await run(position) { principal } } }
                     for try await result in group { results.append(result) }
                 }
+                // Otherwise a client would repeat each item as a request of its own.
+                if let error = results.first?.error, results.allSatisfy({ $0.status == 503 }) {
+                    throw KMSError(.serviceUnavailable, error)
+                }
                 return try .json(results.sorted { $0.index ?? 0 < $1.index ?? 0 })
             }
             for position in items.indices {

@@ -47,7 +47,9 @@ struct CipherController {
     ) async throws -> DecryptResponse {
         let key = try await core.key(request.key, for: .decrypt, by: principal)
         let cipher = try KeyCipher(.decrypt, with: key, CipherFields(request), in: core.engine.context)
-        let plaintext = try cipher.decrypt(request.cipher, field: "cipher")
+        let plaintext = try await core.compute(with: key, for: principal, context) {
+            try cipher.decrypt(request.cipher, field: "cipher")
+        }
         try await core.recordUse(.decrypted, key.object, cipher.method.label, context, principal)
         return DecryptResponse(kid: key.object.kid, plain: plaintext.withBytes { Data($0) })
     }

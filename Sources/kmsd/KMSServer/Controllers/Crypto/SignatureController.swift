@@ -27,8 +27,9 @@ struct SignatureController {
     }
 
     func sign(_ request: SignRequest, _ context: KMSContext, _ principal: Principal) async throws -> SignResponse {
-        let signing = try Signing(request, try await core.key(request.key, for: .sign, by: principal), core.engine)
-        let answer = try signing.answer()
+        let key = try await core.key(request.key, for: .sign, by: principal)
+        let signing = try Signing(request, key, core.engine)
+        let answer = try await core.compute(with: key, for: principal, context) { try signing.answer() }
         try await core.audit.record(signing.event(context.origin, principal, core))
         return answer
     }
@@ -36,7 +37,7 @@ struct SignatureController {
     private func quickSign(_ request: QuickRequest) throws -> QuickPlan? {
         guard core.audit.flush == .soon, var body = SignRequest(plain: request.body) else { return nil }
         if let kid = request.kid { body.key = SobjectDescriptor(kid: kid) }
-        return try work(body, of: request, index: nil).map { QuickPlan(works: [$0]) }
+        return try work(body, of: request, index: nil).map { QuickPlan(works: [$0], owner: request.principal.id) }
     }
 
     func quickSignBatch(_ request: QuickRequest) throws -> QuickPlan? {
@@ -46,14 +47,14 @@ struct SignatureController {
         }
         guard let items else { return nil }
         let works = try items.enumerated().compactMap { try work($1, of: request, index: $0) }
-        return works.count == items.count ? QuickPlan(works: works, isBatch: true) : nil
+        return works.count == items.count ? QuickPlan(works: works, owner: request.principal.id, isBatch: true) : nil
     }
 
     /// - Parameter index: the position in a batch.
     private func work(_ body: SignRequest, of request: QuickRequest, index: Int?) throws -> QuickWork? {
         guard let key = try core.knownKey(body.key, for: .sign, by: request.principal) else { return nil }
         let signing = try Signing(body, key, core.engine)
-        return QuickWork(length: key.kind?.signatureLength ?? .short) {
+        return QuickWork(length: key.length) {
             [core, origin = request.origin, principal = request.principal] in
             guard let answer = try? signing.answer() else { return nil }
             let event = signing.event(origin, principal, core)
@@ -71,8 +72,9 @@ struct SignatureController {
         let key = try await core.key(request.key, for: .verify, by: principal)
         let rules = try SignatureRules(key: key, request, engine: core.engine)
         guard let publicKey = key.publicKey else { throw KMSError.badRequest("The object has no public key") }
-        let result = try publicKey.verify(
-            rules.input, signature: Array(request.signature), algorithm: rules.algorithm)
+        let result = try await core.compute(with: key, for: principal, context) {
+            try publicKey.verify(rules.input, signature: Array(request.signature), algorithm: rules.algorithm)
+        }
         try await core.recordUse(.verified, key.object, rules.algorithm.label, context, principal)
         return VerifyResponse(kid: key.object.kid, result: result)
     }
@@ -95,18 +97,5 @@ private struct Signing: Sendable {
 
     func event(_ origin: RequestOrigin, _ principal: Principal, _ core: KMSCore) -> AuditEvent {
         core.use(.signed, key.object, rules.algorithm.label, origin, principal)
-    }
-}
-
-extension KeyKind {
-    /// How long a signature takes.
-    fileprivate var signatureLength: QuickWork.Length {
-        switch self {
-        // The curves for which OpenSSL has code of their own.
-        case .ec(.nistP256), .ec(.ed25519): .short
-        case .rsa(let bits, _) where bits <= 2048: .middle
-        case .ec(.nistP384): .middle
-        case .ec, .rsa, .seeded: .long
-        }
     }
 }

@@ -46,8 +46,10 @@ struct CSRController {
             throw KMSError.badRequest("The object has no private key")
         }
         let used = try SignatureRules.ofCertificate(key, hash: nil, engine: core.engine)
-        let pem = try SigningRequest.pem(names: names, replacing: replaced, key: publicKey, in: core.engine.context) {
-            try key.sign($0, algorithm: $1)
+        let pem = try await core.compute(with: key, for: principal, context) { [crypto = core.engine.context] in
+            try SigningRequest.pem(names: names, replacing: replaced, key: publicKey, in: crypto) {
+                try key.sign($0, algorithm: $1)
+            }
         }
         try await core.recordUse(.signedRequest, key.object, used.label, context, principal)
         return pem

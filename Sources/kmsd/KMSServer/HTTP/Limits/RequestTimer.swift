@@ -16,7 +16,7 @@ final class RequestTimer: ChannelDuplexHandler, RemovableChannelHandler {
     private let limits: Limits
     private let connections: Connections
     /// nil where connections are not counted.
-    private var connection: Connections.Connection?
+    private(set) var connection: Connections.Connection?
     /// nil: no limit at the moment.
     private var deadline: NIODeadline?
     /// What looks at the deadline next, and when. It stays when the deadline moves away, because to cancel a scheduled
@@ -40,6 +40,7 @@ final class RequestTimer: ChannelDuplexHandler, RemovableChannelHandler {
     func handlerRemoved(context: ChannelHandlerContext) { alarm?.task.cancel() }
 
     func channelInactive(context: ChannelHandlerContext) {
+        connection?.leave()
         alarm?.task.cancel()
         deadline = nil
         context.fireChannelInactive()
@@ -47,6 +48,7 @@ final class RequestTimer: ChannelDuplexHandler, RemovableChannelHandler {
 
     /// An idle client sends no closing alert, so a stopping server does not wait for one.
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        if case .inputClosed? = event as? ChannelEvent { connection?.leave() }
         guard event is ChannelShouldQuiesceEvent, open <= 0, !isReading, context.channel.isWritable,
             let tls = try? context.pipeline.syncOperations.context(handlerType: NIOSSLServerHandler.self)
         else { return context.fireUserInboundEventTriggered(event) }

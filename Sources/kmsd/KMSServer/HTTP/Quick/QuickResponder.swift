@@ -53,6 +53,8 @@ final class QuickResponder: ChannelDuplexHandler, RemovableChannelHandler {
     /// Whoever writes here writes bytes.
     private var encoder: ChannelHandlerContext?
 
+    var client: Connections.Connection? { timer.connection }
+
     /// - Parameter timer: of the same connection.
     init(_ routes: QuickRoutes, _ timer: RequestTimer) {
         self.routes = routes
@@ -166,6 +168,13 @@ final class QuickResponder: ChannelDuplexHandler, RemovableChannelHandler {
     }
 
     // MARK: What goes out
+
+    /// Ends the connection of a client that has left, so that the router does not repeat its request.
+    func abandon() {
+        guard release() != nil else { return }
+        later.removeAll()
+        context?.close(promise: nil)
+    }
 
     /// - Parameter json: of the answer; nil: the request goes the ordinary way.
     func finish(_ json: [UInt8]?) {

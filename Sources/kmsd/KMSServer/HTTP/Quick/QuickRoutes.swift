@@ -43,6 +43,8 @@ package struct QuickWork: Sendable {
 package struct QuickPlan: Sendable {
     /// At least one.
     let works: [QuickWork]
+    /// Whose line they join if they have to wait.
+    let owner: String
     /// The response is an array of the works' results.
     var isBatch: Bool = false
 }
@@ -118,7 +120,7 @@ package final class QuickRoutes: Sendable {
     /// on; `leave` must follow.
     func enter(_ head: HTTPRequestHead) -> Route? {
         guard let route = route(for: head) else { return nil }
-        guard core.metrics.inFlight.add(1) <= limit else {
+        guard core.metrics.addRequest() <= limit else {
             leave()
             return nil
         }
@@ -168,7 +170,7 @@ package final class QuickRoutes: Sendable {
         turns.withLock { turns in
             let id = ObjectIdentifier(loop)
             if let known = turns[id] { return known.value }
-            let new = QuickTurn(loop, audit: core.audit)
+            let new = QuickTurn(loop, audit: core.audit, queue: core.keyUse)
             turns[id] = NIOLoopBound(new, eventLoop: loop)
             return new
         }

@@ -11,12 +11,14 @@ final class QuickTurn {
     /// A request whose works have begun.
     private final class Pending {
         let responder: QuickResponder
+        let owner: String
         let isBatch: Bool
         var answers: [QuickAnswer?]
         var remaining: Int
 
         init(_ responder: QuickResponder, _ plan: QuickPlan) {
             (self.responder, isBatch, remaining) = (responder, plan.isBatch, plan.works.count)
+            owner = plan.owner
             answers = Array(repeating: nil, count: remaining)
         }
     }
@@ -31,22 +33,24 @@ final class QuickTurn {
 
     /// After which the answers leave that are there.
     private static var mostTime: Duration { .milliseconds(1) }
-    /// Works that are not short: more are not done on the event loop, nor by one task.
+    /// Works that are not short: more are not done on the event loop, nor in one job.
     private static var mostTogether: Int { 4 }
     /// Between two looks at the clock. So many short works take less than `mostTime`.
     private static var mostBegun: Int { 8 }
 
     private let loop: any EventLoop
     private let audit: AuditLog
+    private let queue: WorkQueue
     private var asked = CircularBuffer<QuickResponder>()
     private var answered: [(responder: QuickResponder, json: [UInt8])] = []
     /// Of what was answered.
     private var events: [AuditEvent] = []
     private var isEndDue = false
 
-    init(_ loop: any EventLoop, audit: AuditLog) {
+    init(_ loop: any EventLoop, audit: AuditLog, queue: WorkQueue) {
         self.loop = loop
         self.audit = audit
+        self.queue = queue
     }
 
     /// Answers the responder's request at the end of the turn.
@@ -82,9 +86,13 @@ final class QuickTurn {
             finish()
         } else {
             // Single requests are already spread over the event loops, but a batch arrives on one of them.
-            let tasks = others.contains(where: \.request.isBatch) ? QuickTurn.cores : 1
-            let size = min(QuickTurn.mostTogether, (others.count + tasks - 1) / tasks)
-            for start in stride(from: 0, to: others.count, by: size) { performElsewhere(others[start...].prefix(size)) }
+            let jobs = others.contains(where: \.request.isBatch) ? QuickTurn.cores : 1
+            let size = min(QuickTurn.mostTogether, (others.count + jobs - 1) / jobs)
+            for (owner, parts) in Dictionary(grouping: others, by: \.request.owner) {
+                for start in stride(from: 0, to: parts.count, by: size) {
+                    performElsewhere(parts[start...].prefix(size), of: owner)
+                }
+            }
         }
     }
 
@@ -104,16 +112,20 @@ final class QuickTurn {
         return begun
     }
 
-    /// By one task, because the way there and back costs as much as the rest of a request. The answers have a turn of
+    /// In one job, because the way there and back costs as much as the rest of a request. The answers have a turn of
     /// their own.
-    private func performElsewhere(_ others: ArraySlice<Part>) {
+    private func performElsewhere(_ others: ArraySlice<Part>, of owner: String) {
         let turn = NIOLoopBound((self, others), eventLoop: loop)
-        let works = others.map(\.work)
-        Task.detached {
-            let answers = works.map { $0.perform() }
+        let works = others.map { (work: $0.work, client: $0.request.responder.client) }
+        queue.submit(operations: works.count, of: owner) { place in
+            let answers = works.map { place.admits($0.client) ? $0.work.perform() : nil }
             turn.eventLoop.execute {
                 let (turn, parts) = turn.value
-                for (part, answer) in zip(parts, answers) { turn.done(answer, for: part) }
+                for (part, answer) in zip(parts, answers) {
+                    let responder = part.request.responder
+                    if answer == nil, responder.client?.hasLeft == true { responder.abandon() }
+                    turn.done(answer, for: part)
+                }
                 turn.scheduleEnd()
             }
         }

@@ -21,7 +21,9 @@ struct X509CAPlugin: NativePlugin {
         try checkTrusted(subject.object, field: "subject_key")
         try checkTrusted(authority.object, field: "issuer_cert")
         let key = try IssuingKey(issuer, digest: request.digest, engine: call.core.engine)
-        let (certificate, number) = try issue(request, subject, authority, key, call.core.engine.context)
+        let (certificate, number) = try await call.core.compute(with: issuer, for: call.principal, call.context) {
+            try issue(request, subject, authority, key, call.core.engine.context)
+        }
         let serial = Hex.text(number)
         try await call.core.recordUse(
             .signedCertificate, issuer.object, key.algorithm.label, call.context,
