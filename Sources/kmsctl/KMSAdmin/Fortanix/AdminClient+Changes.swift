@@ -36,11 +36,7 @@ extension AdminClient {
         }
         return selections.map { key, targets in
             KeyChangePlan(
-                targets: targets.map {
-                    KeyTarget(
-                        id: $0.keyID.text, name: $0.name ?? $0.keyID.text, isAltered: change.alters($0),
-                        isDeleted: $0.isDeleted)
-                },
+                targets: targets.map { KeyTarget(lineage.withLastUse($0), for: change) },
                 remaining: relatives(of: key, in: lineage, isListed: isListed, missedBy: change)
                     .filter { selected.insert($0.kid).inserted })
         }

@@ -120,7 +120,7 @@ extension AdminClient: KeyManager {
     package func usageNotice(of key: KeyTarget) throws -> String? {
         // The audit log also has the import, which is no use. Once it is read, the KMS has counted all uses.
         let recorded = lastUse(of: key.id)
-        let counted = try info(SobjectDescriptor(kid: key.id)).lastusedAt
+        let counted = try (key.object ?? info(SobjectDescriptor(kid: key.id))).lastusedAt
         // The count outlives records that have left for archives.
         guard counted?.seconds != 0, let use = recorded ?? counted.map(Self.ago) else { return nil }
         return "\"\(key.name)\" was last used \(use)"
@@ -132,13 +132,12 @@ extension AdminClient: KeyManager {
         filter.add("object_id", kid)
         filter.add("action_type", AuditAction.cryptoOperation.rawValue)
         filter.add("severity", AuditSeverity.info.rawValue)
-        guard let record = (try? AuditPages(client: self, filter: filter).page(size: 1))?.first?.source else {
-            return nil
-        }
-        // An archived signature can be later than a management record.
-        let archived: Timestamp? = (try? AuditPages.reach(self))?.archivedBefore
+        guard let response = try? AuditPages(client: self, filter: filter).newest(),
+            let record = response.hits.first?.source
+        else { return nil }
         guard let time = Timestamp(iso8601: record.time) else { return "at \(record.time): \(record.message)" }
-        if let archived, time <= archived { return nil }
+        // An archived signature can be later than a management record.
+        if let archived = response.archivedBefore, time <= archived { return nil }
         return "\(Self.ago(time)): \(record.message)"
     }
 

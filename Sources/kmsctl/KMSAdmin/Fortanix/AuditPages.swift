@@ -36,9 +36,14 @@ package struct AuditPages {
         return try client.get(path, doing: "reading the audit log", as: AuditResponse.self).hits
     }
 
+    /// The newest entry, with the log's reach.
+    func newest() throws -> AuditResponse {
+        try client.get("/sys/v1/logs?size=1" + filter.query, doing: "reading the audit log", as: AuditResponse.self)
+    }
+
     /// A response that says how far back the log reaches, and which part of it the caller can read.
     package static func reach(_ client: AdminClient) throws -> AuditResponse {
-        try client.get("/sys/v1/logs?size=1", doing: "reading the audit log", as: AuditResponse.self)
+        try AuditPages(client: client, filter: AuditFilter()).newest()
     }
 
     /// Hands over the newest `count` entries, or all, oldest first. Two pages are in memory, however many there are:

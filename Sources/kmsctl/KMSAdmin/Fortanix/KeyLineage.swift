@@ -11,6 +11,7 @@ import KMSModel
 /// neighbors, and names and groups do not matter.
 struct KeyLineage {
     private var objects: [String: Sobject] = [:]
+    private var lastUses: [String: Timestamp] = [:]
     private var rotations = Graph()
     private var material = Graph()
     private var idsByOriginalName: [String: [String]] = [:]
@@ -21,6 +22,7 @@ struct KeyLineage {
     init(_ list: [Sobject]) {
         for object in list {
             guard let id = object.kid, objects.updateValue(object, forKey: id) == nil else { continue }
+            lastUses[id] = object.lastusedAt
             rotations.link(id, to: [object.links?.replaced, object.links?.replacement])
             let fingerprint =
                 object.pubKey?.base64EncodedString() ?? object.kcv.map { "\(object.keySize ?? 0) \($0.lowercased())" }
@@ -30,6 +32,13 @@ struct KeyLineage {
         }
         beforeGap = objects.values.filter { isGap($0.links?.replacement) }
         afterGap = objects.values.filter { isGap($0.links?.replaced) }
+    }
+
+    /// kmsd counts the latest uses before a listing, but not before a lookup.
+    func withLastUse(_ key: Sobject) -> Sobject {
+        var key = key
+        key.lastusedAt = lastUses[key.keyID.text] ?? key.lastusedAt
+        return key
     }
 
     /// All versions of a key, including the key itself, the oldest first.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import CommandSupport
 import FortanixAPI
+import KMSBackend
 import KMSModel
 
 /// A change that stops a key, or undoes that.
@@ -53,15 +54,22 @@ package struct KeyTarget {
     package var name: String
     /// Whether the change has an effect on it, as far as the KMS tells.
     package var isAltered: Bool
-    /// Whether kmsd only keeps it for a restore.
-    package let isDeleted: Bool
+    /// As the plan has read it, if the KMS changes single objects.
+    private(set) var object: Sobject?
 
-    package init(id: String, name: String, isAltered: Bool = true, isDeleted: Bool = false) {
-        self.isDeleted = isDeleted
+    package init(id: String, name: String, isAltered: Bool = true) {
         self.id = id
         self.name = name
         self.isAltered = isAltered
     }
+
+    init(_ object: Sobject, for change: KeyChange) {
+        self.init(id: object.keyID.text, name: object.name ?? object.keyID.text, isAltered: change.alters(object))
+        self.object = object
+    }
+
+    /// Whether kmsd only keeps it for a restore.
+    package var isDeleted: Bool { object?.isDeleted == true }
 
     package var label: String { id == name ? id : "\(name) (\(id))" }
 }

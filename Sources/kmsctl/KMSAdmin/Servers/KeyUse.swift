@@ -78,22 +78,39 @@ package enum KeyUse: Equatable {
     }
 }
 
+/// The machines of each group, read once for all keys of a command.
+package final class KnownServers {
+    private var reported: [String?: [FleetTable.Server]?] = [:]
+    private var listed: [String]?
+
+    package init() {}
+
+    fileprivate func reported(inGroup id: String?, _ kms: any KeyManager) throws -> [FleetTable.Server]? {
+        if let known = reported[id] { return known }
+        let servers = try kms.reportedServers(ofGroup: id)
+        reported[id] = .some(servers)
+        return servers
+    }
+
+    fileprivate func listed(_ kms: any KeyManager) throws -> [String] {
+        let names = try listed ?? kms.serversWithRoles() ?? []
+        listed = names
+        return names
+    }
+}
+
 extension KeyManager {
     /// Refuses to delete or revoke what servers use, or might. A forced step only names those servers.
     package func permit(_ step: KeyUse.Step, of targets: [KeyTarget], isForced: Bool) throws {
-        guard !isForced else { return targets.compactMap(serversNotice).forEach(Output.note) }
-        for target in targets where target.isAltered { try use(of: target).permit(step, of: target.name) }
+        guard !isForced else { return noteServers(of: targets) }
+        let known = KnownServers()
+        for target in targets where target.isAltered { try use(of: target, known).permit(step, of: target.name) }
     }
 
-    func use(of target: KeyTarget) throws -> KeyUse {
-        guard storesChains else { return .neverReported }
-        if target.isDeleted, let client = self as? AdminClient {
-            let path: String = client.path(ofKey: target.id) + "?show_deleted=true"
-            return try use(of: client.get(path, doing: "looking up the key", as: Sobject.self), allVersions: false)
-        }
-        guard let key = try existing(target.id) else { return .neverReported }
+    func use(of target: KeyTarget, _ known: KnownServers) throws -> KeyUse {
+        guard storesChains, let key = try target.object ?? existing(target.id) else { return .neverReported }
         // Transit changes a key by its name, with all versions.
-        return try use(of: key, allVersions: key.kid != target.id)
+        return try use(of: key, allVersions: key.kid != target.id, known)
     }
 
     /// Whether servers send this certificate to their clients.
@@ -112,13 +129,13 @@ extension KeyManager {
     }
 
     /// - Parameter allVersions: false for only this version of the key.
-    package func use(of key: Sobject, allVersions: Bool) throws -> KeyUse {
+    package func use(of key: Sobject, allVersions: Bool, _ known: KnownServers = KnownServers()) throws -> KeyUse {
         guard storesChains else { return .neverReported }
-        if key.objType == .certificate { return try use(ofChain: key) }
+        if key.objType == .certificate { return try use(ofChain: key, known) }
         guard key.isPrivateKey else { return .neverReported }
         let name = name(of: key)
         do {
-            guard let servers = try reportedServers(ofGroup: key.groupID), var servings = try servings(ofKey: name)
+            guard let servers = try known.reported(inGroup: key.groupID, self), var servings = try servings(ofKey: name)
             else {
                 return try useWithoutReports(ofKey: name)
             }
@@ -127,19 +144,19 @@ extension KeyManager {
                 servings.removeAll { $0.site.publicKey != nil && $0.site.publicKey != digest }
             }
             let users = try servings.map(\.title) + unmanagedUsers(of: key, allVersions: allVersions, among: servers)
-            return KeyUse(users: users, servers: servers, listed: try serversWithRoles() ?? [])
+            return KeyUse(users: users, servers: servers, listed: try known.listed(self))
         } catch let failure as CommandFailure where failure.isRefusal {
             return try hiddenUse(ofKey: name, cause: failure.message)
         }
     }
 
     /// The servers of a site need its current chain for each renewal, and for a new server.
-    private func use(ofChain object: Sobject) throws -> KeyUse {
+    private func use(ofChain object: Sobject, _ known: KnownServers) throws -> KeyUse {
         let name = String((object.name ?? "").dropLast(certificateName(ofKey: "")?.count ?? 0))
         guard certificateName(ofKey: name) == object.name, object.isUsable, let key = try existing(name),
             key.isPrivateKey, key.groupID == object.groupID
         else { return .neverReported }
-        return try use(of: key, allVersions: true)
+        return try use(of: key, allVersions: true, known)
     }
 
     /// The servers that name the key outside their sites, as with an engine URI.

@@ -7,12 +7,17 @@ import KMSModel
 import KMSSupport
 
 extension KeyManager {
-    /// Names the servers that use this key, or might; nil if there are none.
+    /// Names the servers that use these keys, or might.
     ///
     /// It never fails, because an incident must not wait for reports.
-    package func serversNotice(of target: KeyTarget) -> String? {
-        guard storesChains, target.isDeleted || (try? existing(target.id))?.isPrivateKey == true else { return nil }
-        switch try? use(of: target) {
+    package func noteServers(of targets: [KeyTarget]) {
+        let known = KnownServers()
+        targets.compactMap { serversNotice(of: $0, known) }.forEach(Output.note)
+    }
+
+    private func serversNotice(of target: KeyTarget, _ known: KnownServers) -> String? {
+        guard storesChains, (try? target.object ?? existing(target.id))?.isPrivateKey == true else { return nil }
+        switch try? use(of: target, known) {
         case .used(let users):
             return
                 "these servers still use \"\(target.name)\", and their handshakes will fail: \(Output.firstFew(users))"

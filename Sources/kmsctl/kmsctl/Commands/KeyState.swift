@@ -47,9 +47,7 @@ extension KeyCommand {
         func run() throws {
             try key.withKMS(.stop) { kms in
                 try versions.run(.disable, keys: [key.name], in: kms, key.options) { keys in
-                    if !key.options.json || prompt.isShown {
-                        keys.compactMap(kms.serversNotice).forEach(Output.note)
-                    }
+                    if !key.options.json || prompt.isShown { kms.noteServers(of: keys) }
                     try prompt.confirm("Disable", keys, in: kms)
                 }
             }
