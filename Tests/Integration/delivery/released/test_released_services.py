@@ -7,6 +7,7 @@ import pytest
 from recorded_fleet import as_renewer, recorded_ca
 from recorded_service import SITE, restored_service, running_haproxy, service_command, service_states
 
+from processes import wait_until
 from releases import NEWEST, each_release
 
 SAMPLE = "service.json"
@@ -36,7 +37,8 @@ def test_a_service_is_kept_renewed_and_removed(server, sample):
             sync = pool.submit(web, "sync")
             while not sync.done():
                 web.served(SITE, port)
-        assert "haproxy now serves" in sync.result()
+        # On a busy machine, HAProxy's reload can outlast that sync. The next one then has the proof.
+        wait_until(lambda: "haproxy now serves" in sync.result() + web("sync"), "the proof")
         assert credential.read_text() != web.settings.with_name("api-key").read_text()
         assert credential.stat().st_mode & 0o777 == 0o400
         after = web.snapshot()

@@ -130,7 +130,7 @@ def test_a_lost_folder_after_a_theft(web):
     web("sync", "--site", HOST, "--force")
     stolen = web.served()
     rotate = ("site", "rotate", HOST, "--compromised", "--yes", "--force", "--nginx-conf", web.nginx.configuration)
-    web.kms.run_kmsctl(*rotate, check=False, **web.env)
+    web.kms.run_kmsctl(*rotate, **web.env)
     current = web.served()
     assert current.public_key() != stolen.public_key()
     web.nginx.stop()
