@@ -1,11 +1,11 @@
 """The queue for slow signatures, on the fast path and in the router."""
 
 import json
-import re
 from contextlib import ExitStack
 
 import pytest
 
+from kms import sum_metric
 from kmsd_checks.wire import client_context, connect, request
 from processes import wait_until
 
@@ -35,8 +35,7 @@ class App:
 
 
 def metric(admin, name: str) -> int:
-    text = admin.expect(200, "GET", "/metrics").text
-    return sum(int(value) for value in re.findall(rf"^kmsd_{name}\b.* (\d+)$", text, re.MULTILINE))
+    return sum_metric(admin.expect(200, "GET", "/metrics").text, f"kmsd_{name}")
 
 
 @pytest.fixture
