@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.serialization import load_der_public_key, lo
 import nginx
 from servers import Failure, Kmsd, OpenBao, Program, run
 from services.openbao import OpenBao as OpenBaoNode
-from sites import P256, RSA, Site, write_certificate
+from sites import P256, P384, RSA_BITS, Site, write_certificate
 from tokens import Token, kms_token
 
 
@@ -108,8 +108,9 @@ class KmsdKms(Kms):
     backend = "fortanix"
     server: Kmsd
     KINDS: dict[str, dict[str, object]] = {
-        RSA: {"obj_type": "RSA", "key_size": 2048},
+        **{kind: {"obj_type": "RSA", "key_size": bits} for kind, bits in RSA_BITS.items()},
         P256: {"obj_type": "EC", "elliptic_curve": "NistP256"},
+        P384: {"obj_type": "EC", "elliptic_curve": "NistP384"},
     }
 
     def __init__(self, server: Kmsd, build: Build, directory: Path):
@@ -123,7 +124,7 @@ class KmsdKms(Kms):
 class OpenBaoKms(Kms):
     backend = "openbao"
     server: OpenBao
-    KINDS = {RSA: "rsa-2048", P256: "ecdsa-p256"}
+    KINDS = {kind: kind.lower() for kind in RSA_BITS} | {P256: "ecdsa-p256", P384: "ecdsa-p384"}
 
     def __init__(self, server: OpenBao, build: Build, directory: Path):
         super().__init__(server, "bench", build, directory)

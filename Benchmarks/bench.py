@@ -22,7 +22,7 @@ from ratios import RATIOS, Ratio
 from servers import Failure, run
 from table import Result, machine, markdown
 from testbed import Subject, Testbed
-from tls_servers import HTTP3
+from tls_servers import TLSServer
 from turns import Sample, alternate
 
 MIN_CYCLES = 8
@@ -128,9 +128,10 @@ def bench(options: argparse.Namespace) -> None:
     started = time.monotonic()
     ratios = [ratio for ratio in RATIOS if options.only in ratio.title.lower()]
     figures = [figure for figure in FIGURES if options.only in figure.title.lower()]
-    if (options.baseline or os.geteuid() != 0) and any(isinstance(ratio.subject, HTTP3) for ratio in ratios):
-        reason = "HTTP/3 is measured only as root, and without BASELINE."
-        ratios = [ratio for ratio in ratios if not isinstance(ratio.subject, HTTP3)]
+    in_roots = [ratio for ratio in ratios if isinstance(ratio.subject, TLSServer) and ratio.subject.root]
+    if (options.baseline or os.geteuid() != 0) and in_roots:
+        reason = "HTTP/3 and OpenSSL 3.5 are measured only as root, and without BASELINE."
+        ratios = [ratio for ratio in ratios if ratio not in in_roots]
         if not ratios:
             raise Failure(reason)
         say(reason)

@@ -16,12 +16,13 @@ import job_trips
 import large_fleet
 import listing
 import many_sites
+import overload
 import pausing
 import round_trips
 from servers import run, sign_body
 from signatures import MESSAGE, KmsdSigns, checked_key
 from sites import P256
-from table import Target, at_most
+from table import Target, at_least, at_most
 from testbed import Subject, Testbed
 from tls_servers import BlockingKMS, KeyInKMS, OtherServer, RemoteSoftHSM
 from trip_jobs import CALLS
@@ -166,6 +167,8 @@ FIGURES = [
     ),
     Figure(f"Module CPU to list {listing.KEYS:,} keys, ms: kmsd", listing.with_kmsd, is_compared=True),
     Figure(f"Module CPU to list {listing.KEYS:,} keys, ms: OpenBao", listing.with_openbao, is_compared=True),
+    Figure("Overload: a health check ÷ a signature's wait", overload.health_check, at_most(0.1)),
+    Figure("Overload: mean wait without a failed handshake, s", overload.endured_wait, at_least(4)),
     Figure("KMS requests for each handshake", requests_per_handshake, at_most(0.2)),
     Figure("Memory for loading the module, MiB", module_mib, at_most(8)),
     Figure(f"Memory of kmsd during {SIGNATURES:,} signatures, MiB", kmsd_mib, at_most(70)),

@@ -40,8 +40,8 @@ http {{
 
 # The buffer holds the first datagrams of all clients. The load generator has only this cipher.
 QUIC = "listen 127.0.0.1:{port} quic reuseport rcvbuf=4m; ssl_conf_command Ciphersuites TLS_AES_128_GCM_SHA256;"
-# Debian 12's NGINX has no HTTP/3.
-HTTP3_ROOT = "debian13"
+# Debian 12 has neither HTTP/3 nor OpenSSL 3.5.
+NEWER_ROOT = "debian13"
 
 OPENSSL = """
 openssl_conf = settings
@@ -106,12 +106,13 @@ class Server(Program):
 class Nginx(Server):
     """Full handshakes only: no resumption. `user root`, because SoftHSM's workers must read its tokens.
 
-    `main` has the first directives of the configuration.
+    `main` has the first directives of the configuration. `root` names a newer Debian, whose NGINX then runs.
     """
 
     def __init__(
         self, directory: Path, workers: int, key: str | Path, certificate: Path, main: str,
         openssl: str | None = None, environment: dict[str, str] | None = None, http3: bool = False,
+        root: str | None = None,
     ):  # fmt: skip
         port = free_port()
         configuration = directory / "nginx.conf"
@@ -120,7 +121,7 @@ class Nginx(Server):
             workers=workers, directory=directory, port=port, certificate=certificate, key=key, quic=quic
         )
         configuration.write_text(main + text)
-        program = program_of(HTTP3_ROOT, "/usr/sbin/nginx") if http3 else ["nginx"]
+        program = program_of(root, "/usr/sbin/nginx") if root else ["nginx"]
         super().__init__([*program, "-c", configuration, "-p", directory], directory, port, openssl, environment)
 
 

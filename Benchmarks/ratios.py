@@ -5,8 +5,17 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from cold_start import ColdCurl, ColdKMS, ColdSoftHSM
-from signatures import KmsdSigns, LibcurlSigns, ModuleSigns, OpenBaoSigns, OpenSSLSpeed, P256Signs, RemoteSoftHSMSigns
-from sites import P256, RSA
+from nginx import NEWER_ROOT
+from signatures import (
+    DefaultSigns,
+    KmsdSigns,
+    LibcurlSigns,
+    ModuleSigns,
+    OpenBaoSigns,
+    OpenSSLSpeed,
+    RemoteSoftHSMSigns,
+)
+from sites import P256, P384, RSA, RSA3072
 from table import Result, Target, at_least, at_most, margin, number
 from testbed import Subject
 from tls_servers import HTTP3, HAProxyKeyFile, HAProxyService, KeyFile, KeyInKMS, KMSUnderNginx, LoneHandshake, SoftHSM
@@ -43,6 +52,15 @@ def batches(title: str, subject: KeyInKMS, target: Target) -> Ratio:
 
 # The targets for P-256 only guard against regressions: clients, NGINX and the KMS share the cores.
 RATIOS = [
+    Ratio("NGINX, P-384: kmsd ÷ key file", KeyInKMS(P384), KeyFile(P384), at_least(1.5)),
+    Ratio("NGINX, P-384: kmsd at 50 ms ÷ key file", KeyInKMS(P384, 50), KeyFile(P384), at_least(1.5)),
+    Ratio(
+        "NGINX, P-384, OpenSSL 3.5: kmsd ÷ key file",
+        KeyInKMS(P384, root=NEWER_ROOT),
+        KeyFile(P384, root=NEWER_ROOT),
+        at_least(0.95),
+    ),
+    Ratio("NGINX, RSA-3072: kmsd ÷ key file", KeyInKMS(RSA3072), KeyFile(RSA3072), at_least(1.3)),
     Ratio("NGINX, RSA-2048: kmsd ÷ key file", KeyInKMS(RSA), KeyFile(RSA), at_least(1.15)),
     Ratio("NGINX, RSA-2048: kmsd at 50 ms ÷ key file", KeyInKMS(RSA, 50), KeyFile(RSA)),
     Ratio("NGINX, RSA-2048: kmsd ÷ SoftHSM", KeyInKMS(RSA), SoftHSM(RSA), at_least(1.3)),
@@ -67,6 +85,7 @@ RATIOS = [
     Ratio("Worker CPU, RSA-2048: kmsd ÷ key file", KeyInKMS(RSA), KeyFile(RSA), at_most(0.6), cpu=True),
     Ratio("Worker CPU, P-256: kmsd ÷ key file", KeyInKMS(P256), KeyFile(P256), at_most(1.25), cpu=True),
     Ratio("NGINX, P-256 key file: with our module ÷ without", KeyFile(loads_module=True), KeyFile(), at_least(0.95)),
+    Ratio("Signatures, P-384: kmsd ÷ OpenBao", KmsdSigns(P384), OpenBaoSigns(P384), at_least(2)),
     Ratio("Signatures, RSA-2048: kmsd ÷ openssl speed", KmsdSigns(RSA), OpenSSLSpeed(RSA), at_least(0.8)),
     Ratio("Signatures, P-256: kmsd ÷ openssl speed", KmsdSigns(P256), OpenSSLSpeed(P256), at_least(0.18)),
     Ratio("Signatures, P-256: kmsd ÷ OpenBao", KmsdSigns(P256), OpenBaoSigns(P256), at_least(2.8)),
@@ -80,6 +99,14 @@ RATIOS = [
     Ratio("Cold start with the system's CAs: kmsd ÷ SoftHSM", ColdKMS(system_cas=True), ColdSoftHSM(), cpu=True),
     Ratio("Cold start: one request of curl ÷ SoftHSM", ColdCurl(), ColdSoftHSM(), cpu=True),
     Ratio("C_Sign, eight threads, no verification: module ÷ libcurl", ModuleSigns(8), LibcurlSigns(8)),
-    Ratio("C_Sign, P-256, one thread: kmsd ÷ SoftHSM by p11-kit", P256Signs(1), RemoteSoftHSMSigns(1)),
-    Ratio("C_Sign, P-256, eight threads: kmsd ÷ SoftHSM by p11-kit", P256Signs(8), RemoteSoftHSMSigns(8)),
+    Ratio("C_Sign, P-256, one thread: kmsd ÷ SoftHSM by p11-kit", DefaultSigns(P256, 1), RemoteSoftHSMSigns(P256, 1)),
+    Ratio(
+        "C_Sign, P-256, eight threads: kmsd ÷ SoftHSM by p11-kit", DefaultSigns(P256, 8), RemoteSoftHSMSigns(P256, 8)
+    ),
+    Ratio(
+        "C_Sign, P-384, eight threads: kmsd ÷ SoftHSM by p11-kit",
+        DefaultSigns(P384, 8),
+        RemoteSoftHSMSigns(P384, 8),
+        at_least(1.5),
+    ),
 ]

@@ -104,25 +104,27 @@ class ModuleSigns:
 
 
 @dataclass(frozen=True)
-class P256Signs:
+class DefaultSigns:
     """C_Sign with a key in kmsd, and the module's default settings."""
 
+    kind: str
     threads: int
     seconds = 0.025
 
     def start(self, bed: Testbed) -> LoadGenerator:
-        checked_key(bed, P256)
-        return _token_signs(bed, bed.kmsd.token(), P256, self.threads)
+        checked_key(bed, self.kind)
+        return _token_signs(bed, bed.kmsd.token(), self.kind, self.threads)
 
 
 @dataclass(frozen=True)
 class RemoteSoftHSMSigns:
+    kind: str
     threads: int
     seconds = 0.025
 
     def start(self, bed: Testbed) -> LoadGenerator:
         directory = bed.new_directory()
-        local = softhsm_token(with_private_key(P256, "site", directory).key, directory)
+        local = softhsm_token(with_private_key(self.kind, "site", directory).key, directory)
         return _token_signs(bed, behind_p11_kit(local, None, bed, directory), KEY, self.threads)
 
 

@@ -10,7 +10,9 @@ from cryptography.hazmat.primitives.asymmetric.types import PublicKeyTypes
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
-RSA, P256 = "RSA-2048", "P-256"
+RSA, RSA3072, RSA4096, P256, P384 = "RSA-2048", "RSA-3072", "RSA-4096", "P-256", "P-384"
+RSA_BITS = {RSA: 2048, RSA3072: 3072, RSA4096: 4096}
+CURVES = {P256: ec.SECP256R1(), P384: ec.SECP384R1()}
 # The clients verify nothing, so the issuer needs no certificate.
 ISSUER_KEY = ec.generate_private_key(ec.SECP256R1())
 
@@ -35,7 +37,7 @@ def write_certificate(path: Path, public_key: PublicKeyTypes) -> None:
 
 def with_private_key(kind: str, name: str, directory: Path) -> Site:
     """A site that needs no KMS."""
-    key = rsa.generate_private_key(65537, 2048) if kind == RSA else ec.generate_private_key(ec.SECP256R1())
+    key = ec.generate_private_key(CURVES[kind]) if kind in CURVES else rsa.generate_private_key(65537, RSA_BITS[kind])
     site = Site.named(name, directory)
     site.key.write_bytes(key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()))
     write_certificate(site.certificate, key.public_key())

@@ -25,6 +25,8 @@ class TLSServer(ABC):
     kind: str = P256
     latency: int = 0
     workers: int = 1
+    # The newer Debian whose NGINX and OpenSSL run.
+    root: str | None = None
     load_generator = "handshakes"
 
     @property
@@ -52,7 +54,7 @@ class KeyFile(TLSServer):
     def serve(self, bed: Testbed, directory: Path) -> nginx.Server:
         site = with_private_key(self.kind, "site", directory)
         if not self.loads_module:
-            return nginx.Nginx(directory, self.workers, site.key, site.certificate, "")
+            return nginx.Nginx(directory, self.workers, site.key, site.certificate, "", root=self.root)
         main, environment = nginx.kms_setup(bed.kmsd.token(), directory, bed.build.nginx_module)
         return nginx.Nginx(directory, self.workers, site.key, site.certificate, main, None, environment)
 
@@ -139,8 +141,9 @@ class KeyInKMS(TLSServer):
         (site,) = kms.sites(self.kind, [f"{directory.name}-key"])
         key = f"engine:pkcs11:label_{site.key.stem}" if self.engine_uri else site.key
         token = kms.at_distance(self.latency, bed, **({} if self.batches else {"batch_signatures": False}))
-        main, environment = nginx.kms_setup(token, directory, bed.build.nginx_module)
-        return nginx.Nginx(directory, self.workers, key, site.certificate, main, None, environment)
+        module = nginx_module_for(self.root) if self.root else bed.build.nginx_module
+        main, environment = nginx.kms_setup(token, directory, module)
+        return nginx.Nginx(directory, self.workers, key, site.certificate, main, None, environment, root=self.root)
 
 
 class KMSUnderNginx(KeyInKMS):
@@ -173,9 +176,11 @@ class LoneHandshake(KeyInKMS):
         return WallClock([bed.build.programs / self.load_generator, server.port, 1], bed)
 
 
+@dataclass(frozen=True)
 class HTTP3(TLSServer):
     """The same setup with Debian 13's NGINX, and clients that use QUIC."""
 
+    root: str = nginx.NEWER_ROOT
     load_generator = "quic_handshakes"
 
     @property
@@ -184,9 +189,11 @@ class HTTP3(TLSServer):
 
     def serve(self, bed: Testbed, directory: Path) -> nginx.Server:
         (site,) = bed.kmsd.sites(self.kind, [f"{directory.name}-key"])
-        module = nginx_module_for(nginx.HTTP3_ROOT)
+        module = nginx_module_for(self.root)
         main, environment = nginx.kms_setup(bed.kmsd.at_distance(self.latency, bed), directory, module)
-        return nginx.Nginx(directory, self.workers, site.key, site.certificate, main, None, environment, http3=True)
+        return nginx.Nginx(
+            directory, self.workers, site.key, site.certificate, main, None, environment, True, self.root
+        )
 
 
 @dataclass(frozen=True, kw_only=True)
