@@ -1656,7 +1656,7 @@ paths:
     post:
       tags: [keys]
       summary: Rotate a key; the new key takes over its name
-      description: The old key is renamed and kept for verification and decryption.
+      description: The old key is renamed and kept for verification and decryption. A private key can change its type.
       requestBody:
         required: true
         content: { application/json: { schema: { $ref: '#/components/schemas/Rotation' } } }
@@ -2857,6 +2857,8 @@ components:
         state: { $ref: '#/components/schemas/ReportText' }
         failure: { type: boolean }
         cause: { $ref: '#/components/schemas/ReportText' }
+        key_type: { allOf: [ { $ref: '#/components/schemas/ReportText' } ], description: 'For example, P-384 or RSA-3072' }
+        key_families: { allOf: [ { $ref: '#/components/schemas/ReportText' } ], description: 'The families that the server could change the key to, as in `EC RSA MLDSA`' }
         service: { allOf: [ { $ref: '#/components/schemas/ReportText' } ], description: The program that serves the site. Absent for NGINX. }
         own_certificate: { type: boolean, description: The server does not take its certificate from the stored chain }
         self_renewed: { type: boolean, description: The server has adopted the site with a renewal of its own }
@@ -2953,6 +2955,7 @@ components:
               names: { type: array, items: { type: string } }
               serial: { type: string, description: Of the stored chain; absent for a placeholder }
               not_after: { type: integer, description: Of the stored chain }
+              key_type: { type: string, description: "Of the current certificate, such as P-384" }
               is_chain_outdated: { type: boolean, description: 'A web server has replaced the stored chain, or may have' }
               served_public_key: { type: string, description: "With an outdated chain, the SHA-256 of the served certificate's public key" }
               served_not_after: { type: integer, description: The earliest expiry that a server reports }

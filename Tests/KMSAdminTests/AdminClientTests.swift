@@ -63,7 +63,7 @@ struct AdminClientTests {
     @Test func aRotationCanDropExport() throws {
         try kms.addKey("www")
         try kms.script("POST /crypto/v1/keys/rekey", kms.objects[0])
-        _ = try client.rotateWithoutExport(key: "www")
+        _ = try client.rotate(key: "www", to: nil, keepsExport: false)
         let request = try kms.body(of: "POST /crypto/v1/keys/rekey", as: RekeyRequest.self)
         #expect(request.object.keyOps?.values == [.sign] && request.deactivateRotatedKey == nil)
     }

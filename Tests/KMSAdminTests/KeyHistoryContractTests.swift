@@ -29,6 +29,27 @@ struct KeyHistoryContractTests {
         try withExtendedLifetime(server) { try expectContract(of: withKey(server.startOpenBao()), .immediate) }
     }
 
+    @Test func kmsdChangesTheType() throws {
+        let server = try RealKMS()
+        try withExtendedLifetime(server) { try expectChangesOfType(in: withKey(server.startKmsd())) }
+    }
+
+    @Test(.slow) func openBaoChangesTheType() throws {
+        let server = try RealKMS()
+        try withExtendedLifetime(server) { try expectChangesOfType(in: withKey(server.startOpenBao())) }
+    }
+
+    private func expectChangesOfType(in kms: any KeyManager) throws {
+        for type in [TLSKeyType.rsa2048, nil, .p384] { _ = try kms.replace(key: "www", as: type) }
+        let versions = try kms.history(ofKey: "www").versions
+        #expect(versions.map { $0.kind?.name } == ["P-256", "RSA-2048", "RSA-2048", "P-384"])
+        #expect(try kms.stop(stolen: versions.dropLast()).failed.isEmpty)
+        #expect(try kms.history(ofKey: "www").versions.map(\.isRevoked) == [true, true, true, false])
+        // A change of all versions finds those of other types.
+        let plans = try kms.plans(for: .delete, keys: ["www"], allVersions: true)
+        #expect(plans.flatMap(\.targets).count == (kms.hasPagedInventory ? 4 : 3))
+    }
+
     private func withKey(_ kms: any KeyManager) throws -> any KeyManager {
         var request = SobjectRequest()
         request.name = "www"

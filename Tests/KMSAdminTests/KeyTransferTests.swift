@@ -30,7 +30,7 @@ private final class Destination: CopyDestination {
     func needsRevocation(_ key: Sobject) -> Bool { key.canSign }
     func revoke(_ key: Sobject) { Issue.record("no key is compromised") }
 
-    func checkNewVersion(of key: Sobject) {}
+    func checkNewVersion(of key: Sobject, like original: Sobject) {}
     func test(_ body: () throws -> Bool?) throws -> Bool? { try body() }
     func matches(_ key: Sobject, value: Secret) -> Bool? { isSameKey }
 

@@ -55,7 +55,7 @@ struct ConsoleTests {
 
     @Test func theConsoleGetsItsThresholdFromKMSD() async throws {
         try await TestKMS.run { kms in
-            let module = try await kms.ask(.get, "/console/expiry.js")
+            let module = try await kms.ask(.get, "/console/constants.js")
             #expect(module.text == "export const soonDays = 30;\n")
         }
     }

@@ -30,9 +30,9 @@ final class ReportingKMS: KeyManager {
     func reportedServers(ofGroup id: String?) -> [FleetTable.Server]? { servers }
     func servings(ofKey name: String) -> [FleetTable.Serving]? { servings }
 
-    func rotateWithoutExport(key name: String) throws -> Sobject {
-        rotationsWithoutExport += 1
-        return try rotate(key: name)
+    func rotate(key name: String, to type: TLSKeyType?, keepsExport: Bool) throws -> Sobject {
+        if !keepsExport { rotationsWithoutExport += 1 }
+        return try base.rotate(key: name, to: type, keepsExport: keepsExport)
     }
 
     func sign(_ input: [UInt8], with algorithm: SigningAlgorithm, key: Sobject) throws -> [UInt8] {
@@ -82,7 +82,7 @@ final class ReportingKMS: KeyManager {
         try base.plans(for: change, keys: keys, allVersions: allVersions)
     }
     func apply(_ change: KeyChange, to key: KeyTarget) throws -> Sobject? { try base.apply(change, to: key) }
-    func rotate(key name: String) throws -> Sobject { try base.rotate(key: name) }
+
     func store(certificate: SobjectRequest, replacing: Bool) throws -> Sobject {
         try base.store(certificate: certificate, replacing: replacing)
     }

@@ -133,7 +133,7 @@ package final class MemoryKMS: KeyManager {
         var key = Sobject(
             kid: "\(index)", name: "www", objType: .ec, keyOps: [.sign, .export],
             enabled: !disabledVersions.contains(index), publicOnly: false)
-        (key.ellipticCurve, key.pubKey) = (.nistP256, Data(try versions[index].subjectPublicKeyInfo()))
+        (key.ellipticCurve, key.pubKey) = (versions[index].kind.curve, Data(try versions[index].subjectPublicKeyInfo()))
         key.origin = importedVersions.contains(index) ? .external : .fortanixHSM
         if hasPagedInventory, index > 0 {
             key.links = ObjectLinks()
@@ -245,8 +245,9 @@ package final class MemoryKMS: KeyManager {
         return nil
     }
 
-    package func rotate(key name: String) throws -> Sobject {
-        let new = try PrivateKey.generateEC(.nistP256, in: TestContext.get())
+    package func rotate(key name: String, to type: TLSKeyType?, keepsExport: Bool) throws -> Sobject {
+        let curve = try type?.kind.curve ?? key(name).ellipticCurve ?? .nistP256
+        let new = try PrivateKey.generateEC(curve, in: TestContext.get())
         if isInGroup(name) { group.keys.append(Key(name, new)) } else { try changing { versions.append(new) } }
         return try key(name)
     }

@@ -65,7 +65,7 @@ package struct CertificateRules {
         guard bits.key >= Self.minSecurityBits else {
             throw ChainProblem(
                 .unusable, "\(name) has a weak key, which NGINX refuses",
-                remedy: "Replace it with a certificate for an RSA key of at least 2048 bits, or for a P-256 key.")
+                remedy: "Replace it with a certificate for an RSA key of at least 2048 bits, or for a P-384 key.")
         }
         if let signature = bits.signature, signature < Self.minSecurityBits {
             throw ChainProblem(

@@ -6,6 +6,8 @@ package struct OrderPreferences: Codable, Equatable, Sendable {
     package var profile: String?
     /// A profile that is omitted if lego or the CA lacks it.
     package var preferredProfile: String?
+    /// Whether the earlier ACME client was told a type of key, which an imported key's replacement then keeps.
+    package var keepsKeyType: Bool?
 
     package init() {}
 
@@ -15,6 +17,7 @@ package struct OrderPreferences: Codable, Equatable, Sendable {
             preferredChain.map { "Keep the preferred chain \"\($0)\"." },
             profile.map { "Keep the profile \"\($0)\"." },
             preferredProfile.map { "Keep the profile \"\($0)\", as long as lego and the CA have it." },
+            keepsKeyType == true ? "Keep the type of its key." : nil,
         ].compactMap(\.self)
     }
 }

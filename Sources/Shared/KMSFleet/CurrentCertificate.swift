@@ -10,7 +10,7 @@ package struct CurrentCertificate {
     /// What the server that adopted the site reports.
     private var isSelfRenewed: Bool?
     /// The served certificate that expires first.
-    private(set) var firstToExpire: (validity: ClosedRange<Int64>, publicKey: String?)?
+    private(set) var firstToExpire: (validity: ClosedRange<Int64>, publicKey: String?, keyType: String?)?
     private var allHaveOwnCertificate: Bool = true
     private var allServeStoredChain: Bool = true
 
@@ -23,7 +23,7 @@ package struct CurrentCertificate {
         // Private CAs reuse serial numbers.
         if report.serial != stored?.serial || expiry != stored?.validity.upperBound { allServeStoredChain = false }
         if let firstToExpire, firstToExpire.validity.upperBound <= expiry { return }
-        firstToExpire = (min(report.notBefore ?? 0, expiry)...expiry, report.publicKey)
+        firstToExpire = (min(report.notBefore ?? 0, expiry)...expiry, report.publicKey, report.keyType)
     }
 
     package var renewal: SiteRecord.Renewal? { stored?.renewal?.corrected(isSelfRenewed: isSelfRenewed) }
@@ -35,6 +35,11 @@ package struct CurrentCertificate {
         if renewal == .server || stored.standing != .current { return !allServeStoredChain }
         let isLater = served.upperBound > stored.validity.upperBound || served.lowerBound > stored.validity.lowerBound
         return allHaveOwnCertificate && isLater
+    }
+
+    var keyType: String? {
+        guard let stored, !isStoredChainOutdated else { return firstToExpire?.keyType }
+        return stored.keyType
     }
 
     /// The validity of the certificate that must be renewed in time; nil if no certificate is known.

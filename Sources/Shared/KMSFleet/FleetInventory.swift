@@ -10,6 +10,7 @@ package struct FleetInventory: Sendable {
         package let serial: String
         package let validity: ClosedRange<Int64>
         package let isPlaceholder: Bool
+        let keyType: String?
         package let renewal: SiteRecord.Renewal?
         package let adoptedBy: String?
         package let standing: ChainStanding
@@ -23,6 +24,7 @@ package struct FleetInventory: Sendable {
             serial = chain.serial
             validity = chain.validity
             isPlaceholder = chain.isPlaceholder
+            keyType = chain.keyKind?.name
             renewal = chain.notes.site?.renewal
             adoptedBy = chain.notes.site?.adoptedBy
             standing = chain.standing

@@ -22,6 +22,8 @@ package struct FleetTable: Codable, Sendable {
         /// The stored chain; nil if there is none, or only a placeholder.
         package var serial: String?
         package var not_after: Int64?
+        /// The type of the current certificate's key, such as P-384.
+        package var key_type: String?
         /// Whether a web server has replaced the stored chain, or may have.
         package var is_chain_outdated: Bool?
         /// With an outdated chain, the SHA-256 of the served certificate's public key.

@@ -153,7 +153,7 @@ package struct ReportLedger: Sendable {
 extension ServerReport.Site {
     /// Its texts, its instance, and its places in the ledger's tables.
     fileprivate var estimatedBytes: Int {
-        let texts: [String?] = [key, name, serial, publicKey, state, cause]
+        let texts: [String?] = [key, name, serial, publicKey, state, cause, service, keyType, keyFamilies]
         let names = (unusedNames ?? []).reduce(0) { $0 + 64 + $1.utf8.count }
         return texts.reduce(768 + names) { $0 + ($1?.utf8.count ?? 0) }
     }

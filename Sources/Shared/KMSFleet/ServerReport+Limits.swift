@@ -80,6 +80,8 @@ extension ServerReport {
             report.sites[index].serial = try cleanIfAny(site.serial, "sites.\(index).serial")
             report.sites[index].publicKey = try cleanIfAny(site.publicKey, "sites.\(index).public_key")
             report.sites[index].service = try cleanIfAny(site.service, "sites.\(index).service")
+            report.sites[index].keyType = try cleanIfAny(site.keyType, "sites.\(index).key_type")
+            report.sites[index].keyFamilies = try cleanIfAny(site.keyFamilies, "sites.\(index).key_families")
             report.sites[index].cause = try cleanIfAny(site.cause, "sites.\(index).cause")
             try Self.check(
                 count: site.unusedNames?.count ?? 0, of: "sites.\(index).unused_names", limit: Self.maxUnusedNames)

@@ -33,6 +33,10 @@ package struct ServerReport: Codable, Equatable, Sendable {
         package var provenAt: Int64?
         /// The certificate's names that none of the site's `server` blocks has. A full list may lack some.
         package var unusedNames: [String]?
+        /// The type of the certificate's key, such as P-384.
+        package var keyType: String?
+        /// The families to which the server can change the site's key, as in "EC RSA"; nil if its kmsctl does not say.
+        package var keyFamilies: String?
         /// The program that serves it; nil for NGINX.
         package var service: String?
 
@@ -58,6 +62,8 @@ package struct ServerReport: Codable, Equatable, Sendable {
             case isUnproven = "unproven"
             case provenAt = "proven_at"
             case unusedNames = "unused_names"
+            case keyType = "key_type"
+            case keyFamilies = "key_families"
         }
     }
 

@@ -84,6 +84,7 @@ struct SiteTally {
         }
         row.served_not_after = certificate.firstToExpire?.validity.upperBound
         row.effective_not_after = certificate.validity?.upperBound
+        row.key_type = certificate.keyType
         row.renewal = renewal?.rawValue
         if renewal == .renewer, !isProven { row.is_unproven = true }
         row.proven_at = provenAt

@@ -453,3 +453,26 @@ def test_a_renewer_with_a_folder_and_its_own_ca(web, backend, binaries, tmp_path
         served.append(web.served(name))
     assert len(set(served)) == 4 and len({key_digest(one) for one in served}) == 3
     renewer("status")
+
+
+def test_a_site_moves_to_a_key_of_another_type(web, backend, binaries, pebble, tmp_path):
+    as_admin = use_printed_policies(web, backend, printed(binaries, backend, tmp_path / "print"), tmp_path)
+    name = "types.example.com"
+    web.add_site(name)
+    web.start()
+    web.adopt(*as_admin, *web.renewal(pebble))
+    web("sync", "--site", name, "--force")
+    site = (name, "--nginx-conf", web.nginx.configuration)
+    rotate, first = ("site", "rotate", *site, *as_admin), web.served(name)
+    web.kmsctl(*rotate, "--key-type", "P-384")
+    assert web.served(name).public_key().curve.name == "secp384r1" and web.uses_kms(name)
+    assert "already has" in web.kmsctl(*rotate, "--key-type", "P-384")
+    web.kmsctl("cert", "rollback", "--site", *site)
+    web("sync", "--site", name)
+    assert web.served(name) == first
+    if kind(backend) == "google":
+        assert "one padding" in web.kmsctl(*rotate, "--key-type", "RSA-3072", code=1)
+        return
+    web.kmsctl(*rotate, "--key-type", "RSA-3072")
+    web.kmsctl(*rotate)
+    assert web.served(name).public_key().key_size == 3072 and web.uses_kms(name) and web("sync") == ""

@@ -30,6 +30,16 @@ struct PublicKeyInfo {
         return try? PublicKey.onCurve(curve, point: bits, in: context)
     }
 
+    /// Nil unless it is an RSA or EC key. This builds no key.
+    fileprivate func commonKind(in context: LibraryContext) -> KeyKind? {
+        guard algorithm == Self.rsaEncryption else { return curve.map(KeyKind.ec) }
+        guard let (modulus, exponent) = Self.pair(in: bits, of: V_ASN1_INTEGER, and: V_ASN1_INTEGER, context),
+            let first = modulus.first, exponent.count <= 4
+        else { return nil }
+        return .rsa(
+            bits: 8 * modulus.count - first.leadingZeroBitCount, exponent: exponent.reduce(0) { $0 << 8 | Int($1) })
+    }
+
     /// RFC 3279 section 2.3.1, with its NULL parameters.
     private static var rsaEncryption: [UInt8] {
         [0x30, 0x0D, 0x06, 0x09, 0x2A, 0x86, 0x48, 0x86, 0xF7, 0x0D, 0x01, 0x01, 0x01, 0x05, 0x00]
@@ -66,5 +76,15 @@ struct PublicKeyInfo {
                 else { return nil }
                 return (first, second)
             })
+    }
+}
+
+extension KeyKind {
+    package init(subjectPublicKeyInfo der: [UInt8], in context: LibraryContext) throws(CryptoError) {
+        if let kind = PublicKeyInfo(der, in: context)?.commonKind(in: context) {
+            self = kind
+        } else {
+            self = try PublicKey(subjectPublicKeyInfo: der, in: context).kind()
+        }
     }
 }

@@ -18,7 +18,7 @@ extension OtherKMS {
         // Those of issuers have no id.
         let leaves = objects.filter {
             $0.objType == .certificate && $0.customMetadata?[PKCS11Metadata.id] != nil
-                && $0.kid?.hasPrefix("\(name)/") == true
+                && ($0.ownerName == name || $0.kid?.hasPrefix("\(name)/") == true)
         }
         // After a rollback, an older version has the current one.
         let current = try? chain(ofKey: name)

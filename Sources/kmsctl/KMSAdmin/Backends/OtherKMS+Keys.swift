@@ -62,30 +62,6 @@ extension OtherKMS: KeyManager {
         return Sobject(key)
     }
 
-    package func rotate(key name: String) throws -> Sobject {
-        let old = try existing(name)
-        guard old?.enabled != false else {
-            throw CommandFailure(.refused, "this KMS cannot rotate a disabled key", remedy: "Enable it first.")
-        }
-        let new = Sobject(try administer { try $0.rotate(wholeKey: try wholeKey(name), deadline: deadline) })
-        guard let old else { return new }
-        let objects = SlotObjects(backend, of: slot, keys: SlotKeys(backend, of: slot), context: try ToolContext.get())
-        do {
-            try perform { try objects.moveLabel(from: old.keyID, to: new.keyID, deadline: deadline) }
-        } catch var failure as CommandFailure {
-            failure.message = "the key is rotated, but its label stays with the old version: \(failure.message)"
-            failure.remedy = "Select the new version by the label \"\(name)\"."
-            throw failure
-        }
-        guard old.hasProgramsNames else { return new }
-        let stored = try existing(name)?.customMetadata?[PKCS11Metadata.label].flatMap(PercentCoding.decode)
-        let label = stored.map { String(decoding: $0, as: UTF8.self) } ?? name
-        Output.note(
-            "an ID that a program gave the key stays with the old version; select the new version by the label \"\(label)\""
-        )
-        return new
-    }
-
     package func add(_ operations: KeyOperations, to key: Sobject) throws -> Sobject {
         guard !operations.contains(.appManageable) else {
             throw CommandFailure(
@@ -98,6 +74,7 @@ extension OtherKMS: KeyManager {
 
     package func plans(for change: KeyChange, keys names: [String], allVersions: Bool) throws -> [KeyChangePlan] {
         let keyName = { (text: String) in self.backend.administration?.keyName(ofVersion: text) ?? text }
+        let firstName = { (text: String) in ContinuedKey.firstName(of: keyName(text)) }
         if case .revoke = change {
             guard storesChains, allVersions || names.allSatisfy({ keyName($0) != $0 }) else {
                 let version = storesChains ? " For an old version, specify NAME/VERSION." : ""
@@ -106,7 +83,7 @@ extension OtherKMS: KeyManager {
                     remedy: "Use `kmsctl key disable`." + version)
             }
             return try names.map { name in
-                var versions = try chainsByVersion(keyName(name)).versions
+                var versions = try chainsByVersion(firstName(name)).versions
                 // Transit stops a version together with all earlier ones.
                 if !allVersions { versions = try Array(versions.prefix { $0.keyID.text != name }) + [key(name)] }
                 let signing = versions.filter { $0.keyOps.contains(.sign) }
@@ -114,7 +91,9 @@ extension OtherKMS: KeyManager {
             }
         }
         var selected: Set<String> = []
-        let keys = try names.map { allVersions ? keyName($0) : $0 }.map { KeyTarget(id: try wholeKey($0), name: $0) }
+        // The first part is last, so that a repeat finds an interrupted deletion.
+        let keys = try names.map { allVersions ? firstName($0) : $0 }.flatMap { try partNames(ofKey: $0).reversed() }
+            .map { KeyTarget(id: try wholeKey($0), name: $0) }
             .filter { selected.insert($0.id).inserted }
         return try keys.map { key in
             let name = keyName(key.id)
@@ -152,36 +131,11 @@ extension OtherKMS: KeyManager {
             try markChain(ofKey: key.id, isDeleted: false)
         case .delete: try administer { try $0.delete(wholeKey: key.id, deadline: deadline) }
         case .revoke where storesChains && backend.administration?.keyName(ofVersion: key.id) != nil:
-            try administer { try $0.retire(through: KeyID(key.id), deadline: deadline) }
+            try retire(KeyID(key.id))
         case .revoke, .scheduleDeletion:
             throw CommandFailure(.refused, "this KMS does not support the change", remedy: "Use `kmsctl key disable`.")
         }
         return nil
-    }
-
-    /// Gives the name of a removed site to a new version, because OpenBao cannot free it without erasing the key.
-    package func replaceDeletedKey(_ old: Sobject) throws {
-        let name: String = name(of: old)
-        guard !old.keyOps.contains(.export) else {
-            throw CommandFailure(
-                .refused, "a removed site had the exportable key \"\(name)\", so a new version would be exportable too",
-                remedy:
-                    "Choose another name with --key, or erase that key: `kmsctl key delete --now \(name.shellWord)`.")
-        }
-        do {
-            try administer { try $0.setEnabled(true, wholeKey: name, deadline: deadline) }
-        } catch var failure as CommandFailure where failure.cause == .denied {
-            failure.message = "a removed site had the key \"\(name)\": \(failure.message)"
-            failure.remedy = "Run this command as the administrator, or choose another name with --key."
-            throw failure
-        }
-        do {
-            _ = try administer { try $0.rotate(wholeKey: name, deadline: deadline) }
-            if !old.enabled { try administer { try $0.retire(through: old.keyID, deadline: deadline) } }
-        } catch {
-            if !old.enabled { try? administer { try $0.setEnabled(false, wholeKey: name, deadline: deadline) } }
-            throw error
-        }
     }
 
     package func sign(_ input: [UInt8], with algorithm: SigningAlgorithm, key: Sobject) throws -> [UInt8] {
@@ -190,7 +144,7 @@ extension OtherKMS: KeyManager {
         }
     }
 
-    private func wholeKey(_ name: String) throws -> String {
+    func wholeKey(_ name: String) throws -> String {
         guard let id = try administer({ try $0.wholeKey(named: name, deadline: deadline) }) else {
             throw CommandFailure(
                 .notFound, "there is no key \"\(name)\"\(slot.inKeyLocation)", remedy: slot.remedies.unseenKey)
@@ -213,15 +167,5 @@ extension KeySpecification {
         curve = request.ellipticCurve
         bits = request.keySize ?? curve?.bits ?? request.value.map { $0.count * 8 }
         attributes["id"] = request.customMetadata?[PKCS11Metadata.id].flatMap(PercentCoding.decode)
-    }
-}
-
-extension Sobject {
-    /// Whether a PKCS#11 program has chosen an ID or a label that the KMS does not know the key by.
-    fileprivate var hasProgramsNames: Bool {
-        let own = [kid, name].compactMap(\.self).map { PercentCoding.encode($0.utf8) }
-        return [PKCS11Metadata.id, PKCS11Metadata.label].compactMap { customMetadata?[$0] }.contains {
-            !own.contains($0)
-        }
     }
 }

@@ -11,7 +11,8 @@ extension OtherKMS {
     package var listsAllKeys: Bool { slot.keys.isEmpty }
 
     package func name(of key: Sobject) -> String {
-        backend.administration?.keyName(ofVersion: key.originalName) ?? key.originalName
+        if let first = key.customMetadata?[ContinuedKey.firstKeyAttribute] { return first }
+        return backend.administration?.keyName(ofVersion: key.originalName) ?? key.originalName
     }
 
     package func testImport(_ material: SobjectRequest) throws {

@@ -95,7 +95,7 @@ package final class OtherKMS {
     package func forgetResponses() { last = nil }
 
     /// An entry of the setting `keys` may be waiting for its import, so a missing one is no warning.
-    package func inventory() throws -> [Sobject] { try list(KeyQuery(), isQuiet: true).map { Sobject($0) } }
+    package func inventory() throws -> [Sobject] { try listAll(isQuiet: true).map { Sobject($0) } }
 
     package func view(_ key: Sobject) -> KeyView {
         var view = KeyView(key, token: tokenLabel, isOnlyToken: isOnlyToken, group: slot.group)
@@ -177,15 +177,23 @@ package final class OtherKMS {
 
     /// A name needs no entry in the setting `keys`. The caller reports a key that is missing.
     private func descriptions(near label: String?) throws -> [KeyDescription] {
-        guard let label else { return try list(KeyQuery()) }
+        guard let label else { return try listAll(isQuiet: false) }
         if let last, last.label == label { return last.keys }
         let query: KeyQuery = KeyQuery(label: label)
         let entries: SlotKeys = SlotKeys(backend, of: slot)
         let unlisted: KeyQuery? = entries.pinsVersion(of: label) ? nil : entries.unlisted(query)
         var keys: [KeyDescription] = try unlisted.map { try list($0, isQuiet: true) } ?? []
         if keys.isEmpty { keys = try list(query, isQuiet: true) }
+        if storesChains, keys.first?.id.text.hasPrefix(label + "/") == true {
+            keys = try ContinuedKey(label, keys, read: continuation).objects
+        }
         last = (label, keys)
         return keys
+    }
+
+    private func listAll(isQuiet: Bool) throws -> [KeyDescription] {
+        let keys = try list(KeyQuery(), isQuiet: isQuiet)
+        return storesChains ? ContinuedKey.merging(keys) : keys
     }
 
     /// - Parameter enough: with so many no further page is read.
@@ -235,6 +243,10 @@ extension Sobject {
         customMetadata?["algorithm"] = key.binding?.name
         if key.isLocal { customMetadata?["generated"] = "" }
         customMetadata?[PKCS11Metadata.id] = key.attributes["id"].map { PercentCoding.encode($0) }
-        customMetadata?[PKCS11Metadata.label] = key.attributes["label"].map { PercentCoding.encode($0) }
+        let label = key.attributes["label"] ?? key.attributes[ContinuedKey.labelAttribute]
+        customMetadata?[PKCS11Metadata.label] = label.map { PercentCoding.encode($0) }
+        customMetadata?[ContinuedKey.firstKeyAttribute] = key.attributes[ContinuedKey.firstKeyAttribute].map {
+            String(decoding: $0, as: UTF8.self)
+        }
     }
 }

@@ -16,7 +16,7 @@ package struct VersionChains {
 
     /// - Parameter objects: the versions and their certificates, and any others.
     init(ofKey name: String, among objects: [Sobject]) {
-        let own: [Sobject] = objects.filter { $0.kid?.hasPrefix(name + "/") == true }
+        let own: [Sobject] = objects.filter { $0.ownerName == name && $0.kid != name }
         versions = own.filter(\.isPrivateKey)
         certificates = Dictionary(grouping: own.filter { $0.objType == .certificate }) {
             $0.keyID.text.split(separator: "/").prefix(2).joined(separator: "/")
@@ -25,7 +25,7 @@ package struct VersionChains {
 
     /// Those of each key in an inventory, by its name.
     package static func all(among objects: [Sobject]) -> [String: VersionChains] {
-        let byName: [String: [Sobject]] = Dictionary(grouping: objects) { String($0.keyID.text.prefix { $0 != "/" }) }
+        let byName: [String: [Sobject]] = Dictionary(grouping: objects, by: \.ownerName)
         return Dictionary(byName.map { ($0.key, VersionChains(ofKey: $0.key, among: $0.value)) }) { first, _ in first }
     }
 

@@ -2,6 +2,7 @@
 import CommandSupport
 import FortanixAPI
 import KMSBackend
+import KMSChains
 import KMSClient
 import KMSModel
 import KMSSupport
@@ -77,7 +78,13 @@ package final class BackendDestination: CopyDestination {
             remedy: "Copy it alone, under another name, with --to-name.")
     }
 
-    package func checkNewVersion(of key: Sobject) throws { _ = try versionImport() }
+    package func checkNewVersion(of key: Sobject, like original: Sobject) throws {
+        _ = try versionImport()
+        guard key.kind?.name != original.kind?.name else { return }
+        throw CommandFailure(
+            .refused, "the destination has an older version with this name, and cannot change its type",
+            remedy: "Copy it alone, under another name, with --to-name.")
+    }
 
     package func createVersion(of key: Sobject, _ request: SobjectRequest, value: Secret) throws -> Sobject {
         let importer: any VersionImport = try versionImport()

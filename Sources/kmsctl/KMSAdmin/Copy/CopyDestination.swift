@@ -31,7 +31,7 @@ package protocol CopyDestination: AnyObject {
     func create(_ request: SobjectRequest, value: Secret, isSecret: Bool) throws -> Sobject
 
     /// Fails if the KMS cannot give this key a further version. It sends no request.
-    func checkNewVersion(of key: Sobject) throws
+    func checkNewVersion(of key: Sobject, like original: Sobject) throws
 
     /// Imports a private key that takes over the name of `key`, which stays usable.
     func createVersion(of key: Sobject, _ request: SobjectRequest, value: Secret) throws -> Sobject

@@ -70,7 +70,7 @@ package final class FortanixDestination: CopyDestination {
         }
     }
 
-    package func checkNewVersion(of key: Sobject) throws {
+    package func checkNewVersion(of key: Sobject, like original: Sobject) throws {
         do {
             try client.requireManageable(key)
         } catch var failure as CommandFailure {

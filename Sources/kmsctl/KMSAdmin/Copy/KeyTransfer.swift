@@ -123,7 +123,8 @@ package final class KeyTransfer {
         if item.object.objType == .certificate { return certificateNames[item.name] ?? item.name }
         guard let name = item.newestName, let newest = try destination.object(named: name) else { return item.name }
         let canFollow: Bool =
-            isPredecessor(newest, among: item.predecessors) && (try? destination.checkNewVersion(of: newest)) != nil
+            isPredecessor(newest, among: item.predecessors)
+            && (try? destination.checkNewVersion(of: newest, like: item.object)) != nil
         guard try canFollow || version(of: item.object, in: newest, named: name) != nil else { return item.name }
         if let own = source.certificateName(ofKey: item.name) {
             certificateNames[own] = source.certificateName(ofKey: name)
@@ -160,7 +161,7 @@ package final class KeyTransfer {
                     .refused, "the destination has an older version, which is disabled",
                     remedy: "Enable or delete it there.")
             }
-            try destination.checkNewVersion(of: existing)
+            try destination.checkNewVersion(of: existing, like: object)
             outdated = existing
         }
         try destination.check(request)

@@ -22,6 +22,7 @@ extension ServerReport.Site {
         notBefore = chain?.validity.lowerBound
         notAfter = chain?.expiry
         publicKey = chain?.publicKeyDigest
+        keyType = chain?.keyKind?.name
         self.cause = cause.map(ServerReport.bounded)
     }
 }

@@ -3,6 +3,7 @@ import CommandSupport
 import FortanixAPI
 import FoundationEssentials
 import KMSBackend
+import KMSChains
 import KMSClient
 import KMSModel
 import KMSSupport
@@ -36,20 +37,19 @@ extension AdminClient: KeyManager {
         return try send(.post, "/crypto/v1/keys", body: request, doing: doing, as: Sobject.self)
     }
 
-    package func rotate(key name: String) throws -> Sobject {
+    package func rotate(key name: String, to type: TLSKeyType?, keepsExport: Bool) throws -> Sobject {
         let old = try key(name)
         guard old.objType != .certificate else {
             throw CommandFailure(
                 .refused, "\"\(name)\" is a certificate, which cannot be generated",
                 remedy: "Use `kmsctl cert renew` or `kmsctl cert import --replace`.")
         }
-        return try rekey(old, RekeyRequest(object: SobjectRequest()), doing: "rotating \"\(name)\"")
-    }
-
-    package func rotateWithoutExport(key name: String) throws -> Sobject {
-        let old = try key(name)
-        var request = SobjectRequest()
-        request.keyOps = KeyOperations(old.keyOps.values.subtracting([.export]))
+        var request = type?.material ?? SobjectRequest()
+        var operations = old.keyOps.values.subtracting(keepsExport ? [] : [.export])
+        if let type, type.family != old.objType {
+            operations.formIntersection(siteKeyOperations.values.union([.export]))
+        }
+        if !keepsExport || type != nil { request.keyOps = KeyOperations(operations) }
         return try rekey(old, RekeyRequest(object: request), doing: "rotating \"\(name)\"")
     }
 
@@ -78,7 +78,7 @@ extension AdminClient: KeyManager {
     func rekey(_ old: Sobject, _ request: RekeyRequest, doing: String) throws -> Sobject {
         try requireManageable(old)
         var request = request
-        (request.object.name, request.object.objType) = (old.name, old.objType)
+        (request.object.name, request.object.objType) = (old.name, request.object.objType ?? old.objType)
         // By default, DSM copies the ID to the new key.
         if request.object.customMetadata == nil, old.metadataWithoutID != old.customMetadata {
             request.object.customMetadata = old.metadataWithoutID

@@ -128,13 +128,19 @@ extension AdminClient {
         return versions.flatMap { [$0.links?.replaced, $0.kid] }.compactMap(\.self).unique.filter { $0 != key.kid }
     }
 
-    /// Lists all objects that have the type of one of these keys.
+    /// Lists all objects that have the type of one of these keys, or of their versions.
     func lineage(of keys: [Sobject], includesDeleted: Bool = false) throws -> KeyLineage {
         let deleted: [(String, String)] = includesDeleted ? [("show_deleted", "true")] : []
-        let types = Set(keys.map { $0.unknownValues[.objType] ?? $0.objType.rawValue })
-        let listed = try types.flatMap {
-            try all(Sobject.self, where: [("obj_type", $0), ("show_pub_key", "true"), ("show_kcv", "true")] + deleted)
+        func list(_ filter: [(String, String)]) throws -> [Sobject] {
+            try all(Sobject.self, where: filter + [("show_pub_key", "true"), ("show_kcv", "true")] + deleted)
         }
+        let types = Set(keys.map { $0.unknownValues[.objType] ?? $0.objType.rawValue })
+        // A private key's versions can have other types.
+        let isRotated = keys.contains { $0.isPrivateKey && $0.links?.replaced ?? $0.links?.replacement != nil }
+        let listed =
+            try isRotated
+            ? list([]).filter { $0.objType.isAsymmetric || types.contains($0.objType.rawValue) }
+            : types.flatMap { try list([("obj_type", $0)]) }
         return KeyLineage(listed + keys)
     }
 }

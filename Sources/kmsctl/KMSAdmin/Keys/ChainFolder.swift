@@ -59,47 +59,15 @@ package struct ChainFolder {
     }
 }
 
-/// The keys of a site in a folder. Where the KMS rotates no key, a key with another name takes the place of a version.
 extension KeyManager {
     /// Whether `ChainStore(file: nil)` has a place for chains.
     package var hasChainStore: Bool { storesChains || chainFolder != nil }
-
-    /// The key that a rotation has generated under another name, and that has no certificate yet.
-    package func successor(ofKey name: String) throws -> Sobject? {
-        try remedies.offersRotation ? nil : existing(successorName(of: key(name)))
-    }
-
-    /// Generates the key of the site's next certificate.
-    package func replace(key name: String) throws -> Sobject {
-        guard !remedies.offersRotation else { return try rotate(key: name) }
-        var newest = try key(name)
-        if let successor = try successor(ofKey: name) { newest = successor }
-        var request = SobjectRequest()
-        request.name = successorName(of: newest)
-        request.objType = newest.objType
-        request.ellipticCurve = newest.ellipticCurve
-        request.keySize = newest.objType == .ec ? nil : newest.keySize
-        request.groupID = newest.groupID
-        request.keyOps = siteKeyOperations
-        return try generate(request)
-    }
-
-    /// It follows from the replaced key's name, so that a repeat finds it, also if that key is disabled.
-    private func successorName(of key: Sobject) -> String {
-        let name = name(of: key)
-        guard let mark = name.ranges(of: "-rotation-").last, let number = UInt32(name[mark.upperBound...]) else {
-            return name + "-rotation-1"
-        }
-        return "\(name[..<mark.upperBound])\(Int(number) + 1)"
-    }
 
     /// Adds the chains of the site's file, and its keys with other names.
     func completing(_ history: KeyHistory?, ofKey name: String, in folder: ChainFolder) throws -> KeyHistory {
         let chains = try folder.site(ofKey: name).chain.history
         var versions = try history?.versions ?? [key(name)]
-        while let last = versions.last, let successor = try successor(ofKey: self.name(of: last)) {
-            versions.append(successor)
-        }
+        if let last = versions.last { versions += try successors(ofKey: self.name(of: last)) }
         // Some KMSs hide the public key of a disabled key.
         versions.removeAll { $0.pubKey == nil }
         for chain in chains where !versions.contains(where: chain.isFor) {

@@ -113,7 +113,4 @@ extension OtherKMS {
         }
     }
 
-    package func retire(_ version: Sobject, at time: Int64) throws {
-        try administer { try $0.retire(through: version.keyID, deadline: deadline) }
-    }
 }

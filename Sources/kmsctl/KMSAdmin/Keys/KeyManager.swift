@@ -77,13 +77,14 @@ package protocol KeyManager: AnyObject, RenewerDirectory, ServerDirectory, Autho
     func create(_ key: SobjectRequest, with certificate: SobjectRequest) throws -> (key: Sobject, certificate: Sobject)
 
     /// Generates a key that takes over the name. The old key stays usable.
-    func rotate(key name: String) throws -> Sobject
+    ///
+    /// - Parameters:
+    ///   - type: nil for the old key's. Another one needs a KMS that `storesChains`.
+    ///   - keepsExport: false for a key that is not exportable, if the KMS decides that for each version.
+    func rotate(key name: String, to type: TLSKeyType?, keepsExport: Bool) throws -> Sobject
 
     /// Lets one version of a key, or a certificate, do more than before.
     func add(_ operations: KeyOperations, to key: Sobject) throws -> Sobject
-
-    /// Like `rotate`, but the new key is not exportable, if the KMS decides that for each version.
-    func rotateWithoutExport(key name: String) throws -> Sobject
 
     /// Whether the KMS itself generated this newest version of a key.
     func hasGenerated(_ key: Sobject) -> Bool
@@ -189,7 +190,7 @@ package protocol KeyManager: AnyObject, RenewerDirectory, ServerDirectory, Autho
 extension KeyManager {
     package var storesChains: Bool { certificateName(ofKey: "") != nil }
 
-    package func rotateWithoutExport(key name: String) throws -> Sobject { try rotate(key: name) }
+    package func rotate(key name: String) throws -> Sobject { try rotate(key: name, to: nil, keepsExport: true) }
 
     package func hasGenerated(_ key: Sobject) -> Bool { key.origin == .fortanixHSM }
 

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
+import CommandSupport
 import FortanixAPI
+import FoundationEssentials
 import KMSBackend
 import KMSChains
 import KMSModel
@@ -35,6 +37,14 @@ extension CertificateChain {
 }
 
 extension Sobject {
+    /// Nil unless it is one half of a key pair, or both.
+    package var kind: KeyKind? {
+        guard objType.isAsymmetric else { return nil }
+        return try? KeyKind(subjectPublicKeyInfo: Array(pubKey ?? Data()), in: ToolContext.get())
+    }
+
+    package func has(_ type: TLSKeyType) -> Bool { hasType(of: type.material) }
+
     package func hasType(of material: SobjectRequest) -> Bool {
         objType == material.objType && ellipticCurve == material.ellipticCurve
             && (material.keySize == nil || material.keySize == keySize)

@@ -137,7 +137,7 @@ package struct KeySurvey {
             }
         case .privateKey, .encrypted: break
         }
-        let remedy = "Replace it with an RSA or P-256 key, and adopt that."
+        let remedy = "Replace it with an RSA or P-384 key, and adopt that."
         var content = try KeyFileInput.read(path, what: "the key", remedy: remedy)
         if content.privateKeys.isEmpty, let passwordFile, var file = try? GivenFile(path: passwordFile) {
             let passwords: [Secret?] = Secret(copying: &file.bytes).withBytes { bytes in
@@ -164,7 +164,7 @@ package struct KeySurvey {
             throw CommandFailure(
                 .input, "\(path): \(error)",
                 remedy:
-                    "Convert an EC key with `openssl ec -param_enc named_curve`. Replace any other with an RSA or P-256 key."
+                    "Convert an EC key with `openssl ec -param_enc named_curve`. Replace any other with an RSA or P-384 key."
             )
         }
     }

@@ -37,6 +37,8 @@ extension OtherACMEClient {
             client.accountKeyFile = client.server.flatMap { acmeShAccountKey(at: $0, in: home) }
             client.preferences.preferredChain = values["Le_Preferred_Chain"]
             client.preferences.profile = values["Le_Certificate_Profile"]
+            // acme.sh stores its default too.
+            if !["", "ec-256"].contains(values["Le_Keylength"] ?? "") { client.preferences.keepsKeyType = true }
             client.challenge = acmeShChallenge(values)
             client.usesWebroot = (values["Le_Webroot"] ?? "").split(separator: ",").contains {
                 $0.hasPrefix("/") || $0 == "stateless"

@@ -11,7 +11,7 @@ extension OtherACMEClient {
         ["pre_hook", "deploy_hook", "renew_hook", "post_hook", "manual_auth_hook", "manual_cleanup_hook"]
     }
 
-    /// The settings that this file reads, and those without an effect on a renewal's result. A key keeps its type.
+    /// The settings that this file reads, and those without an effect on a renewal's result.
     private static let certbotSettings: Set<String> = Set(
         hookNames + [
             "server", "account", "preferred_chain", "required_profile", "preferred_profile", "reuse_key",
@@ -80,6 +80,10 @@ extension OtherACMEClient {
         client.preferences.preferredChain = values["preferred_chain"]
         client.preferences.profile = values["required_profile"]
         client.preferences.preferredProfile = values["preferred_profile"]
+        // certbot stores the key's family in any case, and its size only if that was chosen.
+        if values[values["key_type"] == "ecdsa" ? "elliptic_curve" : "rsa_key_size"] != nil {
+            client.preferences.keepsKeyType = true
+        }
         client.usesWebroot = values["authenticator"] == "webroot"
         client.challenge = certbotChallenge(values, in: file)
         client.hooks = hooks(hookNames, in: own.filter { $0.value != "None" }, of: file) + sharedHooks

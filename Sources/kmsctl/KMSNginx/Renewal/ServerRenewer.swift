@@ -43,9 +43,13 @@ package struct ServerRenewer {
             let entry = try SiteList(inDirectory: directory).sites.first { $0.name == site.name }
             guard entry?.renewal != nil else { return nil }
             var options = request
-            guard options.names.isEmpty else { return options }
             // The chain may be lost, or be for a key that the KMS no longer has.
             let chain = (try? site.store?.readFile()) ?? status.observation.installed
+            if options.newKey == nil, let key = chain?.keyName ?? site.key {
+                // The order reports why the KMS does not show the key.
+                options.newKey = try? connect().pendingSuccessor(ofKey: key, chain)
+            }
+            guard options.names.isEmpty else { return options }
             options.names = chain?.names ?? site.hosts.filter(\.isCertifiable).map(AlternativeName.init(text:))
             return options
         }

@@ -18,6 +18,8 @@ package protocol SiteRenewer: AnyObject {
     var rules: CertificateRules { get }
     /// Without reports, the seconds after which every web server has synced.
     var syncWait: Int64 { get }
+    /// Whether its settings, instead of the site's record, keep the type of an imported key.
+    var keepsKeyType: Bool { get }
 
     func state(ofKey key: String) throws -> RenewalState
 
@@ -25,6 +27,10 @@ package protocol SiteRenewer: AnyObject {
     ///
     /// - Parameter orders: false for a revocation, which needs no challenge.
     func job(forKey key: String, _ chain: CertificateChain, orders: Bool) throws -> RenewalJob
+}
+
+extension SiteRenewer {
+    package var keepsKeyType: Bool { false }
 }
 
 /// This machine as the renewer of one group. It orders and revokes alike under the timer and in a shell.

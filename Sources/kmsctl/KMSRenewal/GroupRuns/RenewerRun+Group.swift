@@ -55,7 +55,7 @@ extension Renewer {
             task.options = { [self] in
                 var options = Renewal.Options()
                 options.isForced = isForced
-                options.newKey = try session.get().successor(ofKey: site.key)?.name
+                options.newKey = try session.get().pendingSuccessor(ofKey: site.key, site.chain)
                 return options
             }
             task.result = planned.result

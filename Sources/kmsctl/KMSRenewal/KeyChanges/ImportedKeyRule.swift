@@ -56,8 +56,12 @@ struct ImportedKeyRule {
             remedy: "Decide with `\(command(for: name)) keep`, or with replace.")
     }
 
-    func replace(key name: String, _ kms: any KeyManager) throws -> Sobject {
-        let key = try kms.rotateWithoutExport(key: name)
+    func replace(_ old: Sobject, named name: String, _ record: SiteRecord?, _ kms: any KeyManager) throws -> Sobject {
+        // The order that follows is for this name, which a cloud's key of another type would not have.
+        let type =
+            kms.storesChains && !hasFallback
+            ? KeyTypeRule(replacing: old, in: kms).typeAfterImport(ofKey: name, record) : nil
+        let key = try kms.rotate(key: name, to: type, keepsExport: false)
         Output.note("replaced the imported key \"\(name)\". A standby and a fallback lack the new key")
         if key.keyOps.contains(.export) {
             Output.note(

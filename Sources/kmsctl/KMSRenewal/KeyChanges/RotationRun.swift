@@ -109,8 +109,16 @@ package final class RotationRun {
             guard record.compromise?.publicKey != stolen else { return }
             record.compromise = SiteRecord.Compromise(publicKey: stolen, time: now())
         }
-        _ = try connect().replace(key: key)
+        _ = try replaceKey(as: nil)
         isChanged = true
+    }
+
+    /// - Parameter type: nil for the key's own, or the default after an imported key.
+    package func replaceKey(as type: TLSKeyType?) throws -> Sobject {
+        let kms = try connect()
+        guard type == nil, renewer?.keepsKeyType != true else { return try kms.replace(key: key, as: type) }
+        let rule = KeyTypeRule(replacing: try kms.successor(ofKey: key) ?? kms.key(key), in: kms)
+        return try kms.replace(key: key, as: rule.typeAfterImport(ofKey: key, facts.site.record))
     }
 
     /// Continues after a refusal, because every stopped version and every revoked certificate matters.

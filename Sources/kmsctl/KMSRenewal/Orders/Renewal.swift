@@ -283,7 +283,7 @@ package final class Renewal {
             key = try withKMS { try $0.rotate(key: keyName) }
             onRotation()
         } else if let rule = job.keyRule, try replacesImported(key) {
-            key = try withKMS { try rule.replace(key: keyName, $0) }
+            key = try withKMS { [key] in try rule.replace(key, named: keyName, current?.notes.site, $0) }
         }
         try refuseCompromised(key)
         do {

@@ -129,7 +129,8 @@ extension SharedSettings.Slot {
         let own = settings[OpenBaoSettings.self]
         let bao = own.namespace.map { "BAO_NAMESPACE=\($0.shellWord) bao" } ?? "bao"
         let paths =
-            keys.flatMap { [("\(own.mount)/keys/\($0)", "read"), ("\(own.mount)/sign/\($0)", "update")] }
+            keys.flatMap { [$0, ContinuedKey.pattern(of: $0)] }
+            .flatMap { [("\(own.mount)/keys/\($0)", "read"), ("\(own.mount)/sign/\($0)", "update")] }
             + [
                 ("auth/token/lookup-self", "read"), ("auth/token/renew-self", "update"),
                 ("auth/token/revoke-self", "update"),

@@ -21,7 +21,7 @@ extension ReferenceURI {
         if let expected, name.hasPrefix(expected + "/") { return expected }
         if let suffix = name.firstRange(of: Sobject.rotationMark) { return String(name[..<suffix.lowerBound]) }
         guard let slash = name.lastIndex(of: "/"), Self.isVersion(name[slash...].dropFirst()) else { return name }
-        return String(name[..<slash])
+        return ContinuedKey.firstName(of: String(name[..<slash]))
     }
 
     /// Azure's versions are 32 hexadecimal digits, and the others are numbers.

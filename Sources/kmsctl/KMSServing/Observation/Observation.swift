@@ -2,6 +2,7 @@
 import CommandSupport
 import KMSChains
 import KMSFleet
+import KMSModel
 import KMSRenewal
 import OpenSSLCrypto
 
@@ -107,6 +108,9 @@ package struct Observation {
     package var survivor: (chain: CertificateChain, reference: String)?
     /// Whether the server may still send a lost file, but no handshake from this machine reaches the site.
     package var hasUnknownSurvivor: Bool = false
+
+    /// The families to which the server's configuration does not let the site's key change.
+    package var unfitFamilies: Set<ObjectType> = []
 
     // The KMS and the store.
     package var kms: KMS = .notAsked

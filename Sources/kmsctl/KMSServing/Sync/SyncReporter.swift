@@ -5,6 +5,7 @@ import KMSChains
 import KMSClient
 import KMSFleet
 import KMSHealth
+import KMSRenewal
 
 /// Tells each slot's KMS what this server serves and what its status would find, and records how the run has ended.
 struct SyncReporter {
@@ -129,6 +130,7 @@ struct SyncReporter {
         if case .notLoaded = seen.served { row.publicKey = nil }
         if site.isClient, PrivateFile.exists(FileTransaction.backup(of: site.certificateFile)) { row.publicKey = nil }
         row.service = site.server.label
+        row.keyFamilies = KeyTypeRule.families(without: seen.unfitFamilies)
         if site.hasOwnCertificate { row.hasOwnCertificate = true }
         // The stored record can be older than the site's last adoption.
         if site.isAdopted { row.isSelfRenewed = site.isSelfRenewed }

@@ -7,6 +7,7 @@ import KMSModel
 import KMSNginx
 import KMSServing
 import KMSSupport
+import OpenSSLCrypto
 
 /// How to replace the keys that an adoption has taken from a disk, with the KMS in use.
 enum ReplacementAdvice {
@@ -96,8 +97,8 @@ extension ReplacementAdvice {
 
     private static func typeOptions(of key: Sobject?) -> String {
         switch key?.ellipticCurve {
-        case nil: "--type rsa --size \(key?.keySize ?? 2_048)"
-        case .nistP256?: "--type ec"
+        case nil: "--type rsa --size \(max(key?.keySize ?? 0, TLSKeyType.defaultRSA.kind.bits))"
+        case .nistP256?, .nistP384?: "--type ec"
         case let curve? where curve.family == .weierstrass: "--type ec --curve \(curve.rawValue)"
         case let curve?: "--type \(curve.rawValue.lowercased())"
         }

@@ -142,6 +142,9 @@ extension KeyManager {
     func signingRequest(for site: StoredSite) throws -> String {
         let chain = try current(site).chain
         return try signingRequest(
-            for: chain.siteNames.map { .init(text: $0) }, key: signingKey(site.key), replacing: chain)
+            for: chain.siteNames.map { .init(text: $0) }, key: signingKey(name(of: newestKey(of: site))),
+            replacing: chain)
     }
+
+    func newestKey(of site: StoredSite) throws -> Sobject { try successor(ofKey: site.key) ?? key(site.key) }
 }

@@ -17,6 +17,7 @@ package struct SelfRenewal {
     /// The adopted certificates with the command's name. A site can have an RSA and an EC key.
     package let sites: [InstalledSite]
     let nginx: LocalNginx
+    let uses: CertificateUses
     /// A new site gets this one's settings.
     private let model: InstalledSite?
     private let options: ConnectionOptions
@@ -30,6 +31,7 @@ package struct SelfRenewal {
         else { return nil }
         self.nginx = nginx
         self.options = options
+        uses = inventory.uses
         let named = name.map { (try? inventory.sites(named: $0)) ?? [] }
         sites = (named ?? inventory.sites.filter(\.isSelfRenewed)).filter { $0.entry != nil }
         model = inventory.sites.first(where: \.isSelfRenewed)
@@ -39,8 +41,7 @@ package struct SelfRenewal {
 
     /// Whether this server renews the site, and NGINX's configuration no longer names its files.
     package var isUnused: Bool {
-        let uses = CertificateUses(nginx.configuration)
-        return renewsSite && !uses.isDynamic && !sites.contains { uses.contains($0.certificateFile) }
+        renewsSite && !uses.isDynamic && !sites.contains { uses.contains($0.certificateFile) }
     }
 
     /// Whether a new site would be this server's to renew, because its group has no renewer.
@@ -173,12 +174,8 @@ package struct SelfRenewal {
         try asAdministrator(of: site) { kms in
             guard try kms.existing(name) == nil else { return }
             let chain = try (try? site.store?.readFile()) ?? CertificateChain(file: site.certificateFile)
-            let kind = try PublicKey(subjectPublicKeyInfo: chain.publicKeyInfo, in: ToolContext.get()).kind()
-            var material = SobjectRequest()
-            material.objType = kind.objectType
-            material.ellipticCurve = kind.curve
-            if kind.curve == nil { material.keySize = kind.bits }
-            _ = try generate(name, material, for: site, kms)
+            let kind = try KeyKind(subjectPublicKeyInfo: chain.publicKeyInfo, in: ToolContext.get())
+            _ = try generate(name, SobjectRequest(kind), for: site, kms)
         }
     }
 

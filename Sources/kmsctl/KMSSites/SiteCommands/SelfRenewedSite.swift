@@ -18,6 +18,7 @@ package final class SelfRenewedSite: SiteRenewer, RotationAccess {
 
     package var syncWait: Int64 { Renewer.defaultSyncWait }
     package var actsAsRenewer: Bool { false }
+    package var keepsKeyType: Bool { installed.renewal?.inherited?.preferences.keepsKeyType == true }
 
     package init(_ site: InstalledSite, of server: SelfRenewal) throws {
         guard site.isSelfRenewed, let file = site.store?.chainFile else { throw site.notSelfRenewed }
@@ -54,6 +55,15 @@ package final class SelfRenewedSite: SiteRenewer, RotationAccess {
     }
 
     package func rotatingRenewer(of site: StoredSite) -> (any SiteRenewer)? { self }
+
+    package func hasTwin(_ site: StoredSite) -> Bool { server.uses.hasTwin(installed.certificateFile) }
+
+    package func pins(_ site: StoredSite) -> Bool { false }
+
+    package func servers(of site: StoredSite) -> [KeyTypeRule.Server]? {
+        let unfit = server.uses.unfitFamilies(of: installed.certificateFile)
+        return [(ServerReport.hostName, KeyTypeRule.families(without: unfit))]
+    }
 
     package func certify(_ site: StoredSite, key: Sobject, _ wait: SiteWait) throws -> CertificateChain {
         var options = Renewal.Options()

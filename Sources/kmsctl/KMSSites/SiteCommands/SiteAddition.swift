@@ -18,7 +18,7 @@ package struct SiteAddition {
         package var names: [AlternativeName] = []
         package var group: String?
         package var key: String?
-        /// The type of its key; nil for any existing key, or a new P-256 key.
+        /// The type of its key; nil for any existing key, or a new one of the default type.
         package var material: SobjectRequest?
         /// An empty one removes the site's profile.
         package var profile: String?
@@ -265,12 +265,16 @@ package struct SiteAddition {
     private func checkType(ofKey name: String) throws {
         guard let wanted = options.material, let key = try fleet.kms().existing(name) else { return }
         guard !key.hasType(of: wanted) else { return }
-        var remedy = "Omit --key-type: a site keeps the size of its key."
+        let type =
+            TLSKeyType.allCases.first {
+                $0.family == wanted.objType && $0.kind.bits == wanted.keySize ?? wanted.ellipticCurve?.bits
+            }?.rawValue ?? "TYPE"
+        var remedy = "To change the site's key, run `kmsctl site rotate \(name.shellWord) --key-type \(type)`."
         if key.state == .deleted {
             remedy = "Choose another name with --key, or erase that key: `kmsctl key delete --now \(name.shellWord)`."
         } else if key.objType != wanted.objType {
-            remedy =
-                "To give the site a second key, add --key \(name.prefix(42))-\(wanted.objType?.rawValue.lowercased() ?? "2")."
+            remedy +=
+                " To give the site a second key, add --key \(name.prefix(42))-\(wanted.objType?.rawValue.lowercased() ?? "2")."
         }
         throw CommandFailure(
             .refused, "the key \"\(name)\" exists, and has another type than --key-type", remedy: remedy)
@@ -401,11 +405,7 @@ package struct SiteAddition {
                 try kms.checkOrigin(of: old, stored: nil)
             }
         } else {
-            var request = options.material ?? SobjectRequest()
-            if options.material == nil {
-                request.objType = .ec
-                request.ellipticCurve = .nistP256
-            }
+            var request = options.material ?? TLSKeyType.defaultEC.material
             try kms.checkServesAllClients(request.objType)
             request.name = name
             request.groupID = group

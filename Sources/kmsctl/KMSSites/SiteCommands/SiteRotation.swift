@@ -20,6 +20,12 @@ package protocol RotationAccess {
     /// The site's renewer, if that is this machine. It fails if nothing could give the site a certificate.
     func rotatingRenewer(of site: StoredSite) throws -> (any SiteRenewer)?
 
+    /// Whether a certificate of another family has the site's names, such as an RSA one beside an EC one.
+    func hasTwin(_ site: StoredSite) -> Bool
+    /// Whether the administrator has told the renewer to keep the site's imported key.
+    func pins(_ site: StoredSite) -> Bool
+    /// Nil if the KMS keeps no reports.
+    func servers(of site: StoredSite) throws -> [KeyTypeRule.Server]?
     /// Returns the site's chain once it is for this key.
     func certify(_ site: StoredSite, key: Sobject, _ wait: SiteWait) throws -> CertificateChain
 
@@ -38,6 +44,14 @@ extension FleetAccess: RotationAccess {
         return localRenewer(of: site)
     }
 
+    package func hasTwin(_ site: StoredSite) -> Bool { !twins(of: site).isEmpty }
+
+    package func pins(_ site: StoredSite) -> Bool { renewer(of: site)?.keyPolicy.choice(forKey: site.key) == .keep }
+
+    package func servers(of site: StoredSite) throws -> [KeyTypeRule.Server]? {
+        try kms().servings(ofKey: site.key).map(KeyTypeRule.servers)
+    }
+
     package func certify(_ site: StoredSite, key: Sobject, _ wait: SiteWait) throws -> CertificateChain {
         try wait.certificate(of: site, self) { $0.isFor(key) }
     }
@@ -53,6 +67,7 @@ package final class SiteRotation {
     private let wait: SiteWait
     private let run: RotationRun
     private var hasNewKey: Bool = false
+    private var nextKey: Sobject?
 
     /// How long a finished procedure is taken for the one that the command means, in seconds.
     private static var repeatWindow: Int64 { 86_400 }
@@ -91,13 +106,23 @@ package final class SiteRotation {
 
     // MARK: A new key
 
-    /// Returns the CSR if the site has a CA without ACME. The new version is the record of the intent.
-    package func rotate() throws -> String? {
-        var key = try fleet.kms().successor(ofKey: site.key) ?? fleet.kms().key(site.key)
-        if try !isUnused(key) {
-            key = try fleet.kms().replace(key: site.key)
+    /// The new version is the record of the intent, from which the renewer finishes the rotation.
+    ///
+    /// - Parameter type: nil for the key's own, or the default after an imported key.
+    @discardableResult
+    package func provideKey(as type: TLSKeyType? = nil) throws -> Sobject {
+        var key = try fleet.kms().newestKey(of: site)
+        if try type.map(key.has) == false || !isUnused(key) {
+            key = try run.replaceKey(as: type)
             hasNewKey = true
         }
+        nextKey = key
+        return key
+    }
+
+    /// Returns the CSR if the site has a CA without ACME.
+    package func rotate() throws -> String? {
+        let key = try nextKey ?? provideKey()
         guard !isManual else { return try fleet.kms().signingRequest(for: site) }
         try certify(key)
         do {

@@ -104,7 +104,7 @@ package struct SiteWait {
         // After a rollback, a key that has had a certificate is not due.
         let isImmediate = isForced || chain.notes.isRestored == true || chain.notes.site?.issuer != nil
         options.isForced = try isImmediate && !isDone(fleet.chain(of: site))
-        options.newKey = try fleet.kms().successor(ofKey: site.key)?.name
+        options.newKey = try fleet.kms().pendingSuccessor(ofKey: site.key, chain)
         defer { try? RenewerRun.reportRecords(of: renewer) }
         let renewal = try Renewal(renewer.job(forKey: site.key, fleet.chain(of: site)), options)
         _ = try renewal.run()

@@ -22,6 +22,7 @@ package struct MachineHealth {
 
     package private(set) var roles: [Role] = []
     package private(set) var findings: [Finding] = []
+    package private(set) var weakerKeys: [WeakerKey] = []
     private var views: MachineViews = MachineViews()
     private var web: Survey?
     private lazy var timers: Timers = web?.observer.timers ?? Timers()
@@ -53,6 +54,11 @@ package struct MachineHealth {
         for folder in folders { addRenewer(in: folder, local) }
         try addAdministrator(options)
         if let web { addWebServer(web) }
+        // This machine knows its own sites best.
+        var named: Set<String> = []
+        weakerKeys = ((web?.statuses.compactMap(WeakerKey.init) ?? []) + weakerKeys).filter {
+            named.insert($0.key).inserted
+        }
         var system = MachineFacts()
         system.probeUnits(
             timers, servers: web?.units ?? [], lastRuns: lastRuns,
@@ -163,6 +169,7 @@ package struct MachineHealth {
     /// - Parameter runCommand: the job of the table's renewer, if that is this machine.
     private mutating func add(_ table: FleetTable, runCommand: String?) {
         views.direct += FleetRules.findings(of: table.authorities ?? [], at: now)
+        weakerKeys += table.sites.compactMap(WeakerKey.init)
         let ownKeys = Set(web?.statuses.compactMap(\.site.key) ?? [])
         renewedKeys.formUnion(table.sites.filter { $0.renewal == SiteRecord.Renewal.renewer.rawValue }.map(\.key))
         let sites = table.sites.filter { site in

@@ -73,6 +73,7 @@ extension RenewalPlanner {
         } else if let inherited = current?.inherited, record.acmeServer == current?.server {
             record.preferences = inherited.preferences
         }
+        record.preferences.keepsKeyType = (client?.preferences ?? current?.inherited?.preferences)?.keepsKeyType
         return record
     }
 

@@ -43,7 +43,7 @@ struct AuthorityCommand: ParsableCommand {
         }
 
         func run() throws {
-            let material = try (keyType ?? .p384).material
+            let material = try (keyType ?? .defaultEC).checked().material
             try certificate.checkPlace(beside: authority)
             try authority.withStore { store, name in
                 let old = try store.key(of: name)

@@ -2,7 +2,9 @@ import ArgumentParser
 import CommandSupport
 import FortanixAPI
 import KMSAdmin
+import KMSChains
 import KMSModel
+import OpenSSLCrypto
 
 struct KeyGenerate: ParsableCommand {
     static var configuration: CommandConfiguration {
@@ -38,7 +40,7 @@ struct KeyGenerate: ParsableCommand {
             let secrets = [
                 KeyType("aes", .aes, size: 256), KeyType("des3", .des3, size: 168), KeyType("hmac", .hmac, size: 256),
             ]
-            return [KeyType("rsa", .rsa, size: 2048), ec] + curves + sets + secrets
+            return [KeyType("rsa", .rsa, size: TLSKeyType.defaultRSA.kind.bits), ec] + curves + sets + secrets
         }
 
         init(_ name: String, _ object: ObjectType, curve: EllipticCurve? = nil, size: Int? = nil, fixedSize: Int? = nil)
@@ -96,9 +98,10 @@ struct KeyGenerate: ParsableCommand {
     var type: KeyType
     @Option(
         help: ArgumentHelp(
-            "Key size in bits. Default: 2048 for RSA, 256 for AES and HMAC, 168 for DES3.", valueName: "bits"))
+            "Key size in bits. Default: \(TLSKeyType.defaultRSA.kind.bits) for RSA, 256 for AES and HMAC, 168 for DES3.",
+            valueName: "bits"))
     var size: Int?
-    @Option(help: "Curve of an EC key. Default: P-256.")
+    @Option(help: "Curve of an EC key. Default: \(TLSKeyType.defaultEC.rawValue).")
     var curve: Curve?
     @OptionGroup var padding: PaddingOption
     @OptionGroup var operations: OperationOptions
@@ -124,7 +127,7 @@ struct KeyGenerate: ParsableCommand {
         var request = SobjectRequest()
         request.objType = type.object
         request.keySize = size ?? type.standardSize ?? type.fixedSize
-        request.ellipticCurve = type == .ec ? (curve ?? .p256).wire : type.curve
+        request.ellipticCurve = type == .ec ? curve?.wire ?? TLSKeyType.defaultEC.kind.curve : type.curve
         request.keyOps = operations.ofKey(type.object, request.ellipticCurve, isPrivate: true)
         try padding.apply(to: &request)
         request = object.request(request, name: name)

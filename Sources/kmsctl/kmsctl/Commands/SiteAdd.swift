@@ -50,7 +50,8 @@ struct SiteAdd: ParsableCommand {
     var key: String?
     @Option(
         help: ArgumentHelp(
-            "Type of the key. Default: P-256. With --key, a site gets a second key of another type.", valueName: "type")
+            "Type of the key. Default: \(TLSKeyType.defaultEC.rawValue). With --key, a site gets a second key of another type.",
+            valueName: "type")
     )
     var keyType: TLSKeyType?
     @Option(help: "ACME challenge. Default: dns for a wildcard or if the renewer has a DNS provider, and else http.")
@@ -137,7 +138,7 @@ struct SiteAdd: ParsableCommand {
             }
         } else if try own.takesNewSites() {
             let name = key ?? HostName.keyName(for: first)
-            let (chain, file) = try own.create(names.unique, key: name, (keyType ?? .p256).material)
+            let (chain, file) = try own.create(names.unique, key: name, (keyType ?? .defaultEC).checked().material)
             try show(SiteAddition.Result(key: name, chain: chain, isChanged: true), file: file)
         } else {
             try FleetAccess.changing(add)
@@ -150,7 +151,7 @@ struct SiteAdd: ParsableCommand {
         settings.names = names.unique
         settings.group = group
         settings.key = key
-        settings.material = try keyType?.material
+        settings.material = try keyType?.checked().material
         settings.profile = profile
         settings.source = order.csr == nil ? challenge.map { $0 == .dns ? .dns : .http } : .csr
         settings.acmeServer = acmeServer

@@ -34,6 +34,7 @@ struct SiteListCommand: ParsableCommand {
         let key: String
         let names: [String]
         let group: String?
+        let key_type: String?
         let serial: String?
         let not_after: String?
         let served_not_after: String?
@@ -50,6 +51,7 @@ struct SiteListCommand: ParsableCommand {
             key = site.key
             names = site.names
             group = site.group
+            key_type = site.key_type
             serial = site.is_chain_outdated == true ? nil : site.serial
             not_after = FleetText.time(site.effective_not_after)
             served_not_after = FleetText.time(site.served_not_after)
@@ -133,11 +135,11 @@ struct SiteListCommand: ParsableCommand {
     }
 
     private func text(_ found: Findings) -> String {
-        var table: Table = Table("SITE", "KEY", "GROUP", "SERIAL", "EXPIRES", "RENEWED BY", "SERVERS")
+        var table: Table = Table("SITE", "KEY", "TYPE", "GROUP", "SERIAL", "EXPIRES", "RENEWED BY", "SERVERS")
         var sitesByProblem: [String: [String]] = [:]
         for row in found.rows {
             table.add(
-                row.title, row.key, row.group, row.serial, FleetText.day(row.not_after), row.renewal,
+                row.title, row.key, row.key_type, row.group, row.serial, FleetText.day(row.not_after), row.renewal,
                 FleetText.summary(row.servers))
             let behind: String? = row.behind.isEmpty ? nil : "not current on " + row.behind.joined(separator: ", ")
             for case let problem? in [row.problem, behind] { sitesByProblem[problem, default: []].append(row.title) }

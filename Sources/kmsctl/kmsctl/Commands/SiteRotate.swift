@@ -21,6 +21,10 @@ struct SiteRotate: ParsableCommand {
 
                   kmsctl site rotate www.example.com
 
+                Change the algorithm of a whole group:
+
+                  kmsctl site rotate --all --group web --key-type P-384
+
                 After a break-in, replace all keys of the group:
 
                   kmsctl site rotate --all --group web --compromised
@@ -40,6 +44,11 @@ struct SiteRotate: ParsableCommand {
             "Rotate every site of --group, or else of this self-renewing server. One that fails does not hold up the others."
     )
     var all: Bool = false
+    @Option(
+        help: ArgumentHelp(
+            "Change the key to this type, unless the site has it. Default: the key's own, or after an imported key at least \(TLSKeyType.defaultEC.rawValue) or \(TLSKeyType.defaultRSA.rawValue).",
+            valueName: "type"))
+    var keyType: TLSKeyType?
     @Flag(help: "Also revoke the old keys and certificates.")
     var compromised: Bool = false
     @Flag(help: "With --compromised, start anew, because the replacement key is compromised too.")
@@ -58,6 +67,7 @@ struct SiteRotate: ParsableCommand {
 
     private struct Result: Encodable {
         let key: String
+        let key_type: String?
         let serial: String
         let not_after: String
         let csr: String?
@@ -71,6 +81,8 @@ struct SiteRotate: ParsableCommand {
         let rotation: SiteRotation
         /// Whether it continues a recorded theft.
         let resumes: Bool
+        /// Why the site gets no new key.
+        var reasonToKeep: String?
         /// The CSR, if a CA without ACME is next.
         var request: String?
     }
@@ -79,6 +91,12 @@ struct SiteRotate: ParsableCommand {
         guard all == (name == nil) else { throw ValidationError("Specify either a site or --all.") }
         if all, order.csr != nil { throw ValidationError("--all takes no --csr.") }
         if key != nil, all || compromised { throw ValidationError("--key takes neither --all nor --compromised.") }
+        if keyType != nil, compromised {
+            throw ValidationError("Replace a stolen key first, and then change its type.")
+        }
+        if keyType != nil, key != nil {
+            throw ValidationError("--key-type chooses a new key by itself, so omit --key.")
+        }
         if again, !compromised { throw ValidationError("--again needs --compromised.") }
         if compromised, !yes { try Confirmation(verb: "revoke").requireTerminal() }
     }
@@ -98,7 +116,7 @@ struct SiteRotate: ParsableCommand {
         let jobs = batch.map(own.sites, \.title) { site in
             let access = try SelfRenewedSite(site, of: own)
             try own.provideKey(site.key ?? site.name, for: site)
-            return try plan(access.stored(), access)
+            return try plan(access.stored(), access, isAmongMany: all || own.sites.count > 1)
         }
         try SelfRenewal.explainingDenial { try rotate(jobs, &batch) {} }
     }
@@ -109,7 +127,7 @@ struct SiteRotate: ParsableCommand {
             for: .change, site: name, group: group, options, state: order.directory.state)
         var batch = SiteBatch(namesSites: all)
         let jobs = batch.map(try sites(of: fleet), \.title) { site in
-            let job = try plan(site, fleet)
+            let job = try plan(site, fleet, isAmongMany: all)
             try checkPlace(of: job, fleet)
             return job
         }
@@ -133,9 +151,16 @@ struct SiteRotate: ParsableCommand {
             afterRevocation()
             if let job = planned.first { try? noteRemainingKeys(of: job.site, job.access.kms()) }
         } else {
+            // Each site gets its key before the first order, so that the renewer can finish them all.
+            Interruption.explain(
+                "interrupted; the timers finish each site that has its new key. Repeat the command for the others.")
+            jobs = batch.map(jobs, \.site.title) { job in
+                if job.reasonToKeep == nil { try job.rotation.provideKey(as: keyType) }
+                return job
+            }
             jobs = batch.map(jobs, \.site.title) { job in
                 var job = job
-                job.request = try job.rotation.rotate()
+                if job.reasonToKeep == nil { job.request = try job.rotation.rotate() }
                 return job
             }
         }
@@ -150,11 +175,15 @@ struct SiteRotate: ParsableCommand {
         throw CommandFailure(.notFound, "the group \"\(group ?? "")\" has no site", remedy: "See `kmsctl site list`.")
     }
 
-    private func plan(_ site: StoredSite, _ fleet: any RotationAccess) throws -> Job {
+    private func plan(_ site: StoredSite, _ fleet: any RotationAccess, isAmongMany: Bool) throws -> Job {
         let rotation = try SiteRotation(site, fleet, order.siteWait)
         let resumes = compromised && !again && rotation.meansRecordedTheft
-        try check(site, rotation, fleet, resumes: resumes)
-        return Job(site: site, access: fleet, rotation: rotation, resumes: resumes)
+        let change = try keyType.map {
+            KeyTypeChange(to: try $0.checked(), isForMany: isAmongMany, isForced: order.force)
+        }
+        let reason = try change?.reasonToKeep(site, fleet)
+        if reason == nil { try check(site, rotation, fleet, resumes: resumes) }
+        return Job(site: site, access: fleet, rotation: rotation, resumes: resumes, reasonToKeep: reason)
     }
 
     /// Takes each step for all sites first, so that the renewer can finish them all, and the servers' sync is awaited once.
@@ -188,7 +217,8 @@ struct SiteRotate: ParsableCommand {
     }
 
     private func show(_ jobs: [Job]) throws {
-        var lines = try jobs.flatMap { job in
+        var lines = try jobs.flatMap { job -> [String] in
+            if let reason = job.reasonToKeep { return [reason] }
             if let request = job.request { return try order.write(request, forKey: job.site.key) }
             return try summary(of: job, isServedHere: job.access.syncThisMachine(for: job.site))
         }
@@ -202,7 +232,7 @@ struct SiteRotate: ParsableCommand {
         }
         let results = jobs.map { job in
             Result(
-                key: job.rotation.key, serial: job.rotation.chain.serial,
+                key: job.rotation.key, key_type: job.rotation.chain.keyKind?.name, serial: job.rotation.chain.serial,
                 not_after: Timestamp(seconds: job.rotation.chain.expiry).rfc3339,
                 csr: job.request == nil ? nil : order.csr,
                 revoked_serials: job.rotation.revokedSerials, revoked_keys: job.rotation.revokedKeys)
@@ -222,7 +252,8 @@ struct SiteRotate: ParsableCommand {
     private func check(_ site: StoredSite, _ rotation: SiteRotation, _ fleet: any RotationAccess, resumes: Bool) throws
     {
         if rotation.isManual, order.csr == nil, !resumes {
-            let command = "kmsctl site rotate \(site.key.shellWord)\(compromised ? " --compromised" : "") --csr FILE"
+            let option = compromised ? " --compromised" : keyType.map { " --key-type \($0.rawValue)" } ?? ""
+            let command = "kmsctl site rotate \(site.key.shellWord)\(option) --csr FILE"
             throw CommandFailure(
                 .input, "\(site.title) gets its certificates from a CA without ACME",
                 remedy: all ? "Run `\(command)`." : "Add --csr FILE.")
@@ -254,7 +285,10 @@ struct SiteRotate: ParsableCommand {
                 "If the current key is compromised too, add --again.",
             ]
         }
-        let new: String = "\(site.title) has a new key and certificate: \(rotation.chain.summary)."
+        let type =
+            keyType == nil && rotation.chain.keyKind == site.chain.keyKind
+            ? "" : "\(rotation.chain.keyKind?.name ?? "") "
+        let new: String = "\(site.title) has a new \(type)key and certificate: \(rotation.chain.summary)."
         let revokes = try job.access.kms().storesChains
         guard compromised else {
             let advice = "Once no server uses the old key, disable it with `kmsctl key disable`."

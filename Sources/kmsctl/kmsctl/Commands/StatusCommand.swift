@@ -61,10 +61,12 @@ struct StatusCommand: ParsableCommand {
         let roles: [MachineHealth.Role]
         let answers: [Answer]
         let needs_attention: Bool
+        let weaker_keys: [WeakerKey]
 
         var text: String {
             let heading = "This machine: " + roles.map(\.rawValue).joined(separator: ", ")
-            return ([summary, heading] + answers.flatMap(\.lines)).map { Output.printable($0) }.joined(separator: "\n")
+            let lines = [summary, heading] + answers.flatMap(\.lines) + WeakerKey.lines(weaker_keys)
+            return lines.map { Output.printable($0) }.joined(separator: "\n")
         }
     }
 
@@ -80,7 +82,7 @@ struct StatusCommand: ParsableCommand {
         let answers = questions.map { Answer(to: $0, from: health.findings) }
         let report = Report(
             summary: health.findings.headline, roles: health.roles, answers: answers,
-            needs_attention: answers.contains { $0.level == .failure })
+            needs_attention: answers.contains { $0.level == .failure }, weaker_keys: health.weakerKeys)
         if !quiet || report.needs_attention { try Output.show(report, asJSON: options.json) { report.text } }
         if alarm { try Alarm.send(health.findings, text: report.text) }
         if report.needs_attention { throw ExitCode(CommandFailure.Code.data.exit.command.status) }

@@ -4,7 +4,7 @@
 //   when(time(key.lastused_at), "never")    the words for a time that there is not
 //   stamp(new Date(input.value))            back to the API's form
 import { h } from "./dom.js";
-import { soonDays } from "./expiry.js";
+import { soonDays } from "./constants.js";
 
 /**
  * A time of the API; null for one that there is not, which the API may write as the year 1970.

@@ -1,6 +1,7 @@
 internal import CConsole
 internal import HTTPTypes
 internal import Hummingbird
+internal import KMSChains
 internal import KMSModel
 internal import KMSSupport
 internal import OpenSSLCrypto
@@ -58,8 +59,12 @@ struct ConsoleFiles {
                 bytes: ByteBuffer(bytes: UnsafeRawBufferPointer(start: file.bytes, count: file.size))
             )
         }
-        contents.append(
-            ("expiry.js", ByteBuffer(string: "export const soonDays = \(Expiry.console.seconds / 86_400);\n")))
+        let constants = """
+            export const soonDays = \(Expiry.console.seconds / 86_400);
+            export const defaultSizes = { EC: "\(TLSKeyType.defaultEC.kind.curve?.rawValue ?? "")", RSA: "\(TLSKeyType.defaultRSA.kind.bits)" };
+
+            """
+        contents.append(("constants.js", ByteBuffer(string: constants)))
         files = contents.map { name, bytes in
             let hash = bytes.withUnsafeReadableBytes { try? Digest.hash($0, .sha256, in: context) }
             return File(name: name, bytes: bytes, tag: hash.map { "\"\(Hex.text($0.prefix(16)))\"" })

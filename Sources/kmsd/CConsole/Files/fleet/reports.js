@@ -22,6 +22,7 @@ import { ask } from "../api.js";
  * @property {string[]} names
  * @property {string} [serial]
  * @property {number} [not_after]
+ * @property {string} [key_type]
  * @property {boolean} [is_chain_outdated]
  * @property {number} [served_not_after]
  * @property {number} [effective_not_after]

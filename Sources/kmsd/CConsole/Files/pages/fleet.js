@@ -57,6 +57,7 @@ const siteList = async (place, table) => listing(place, {
     { title: "Status", sort: "status", cell: siteStatus },
     { title: "Servers", from: "medium", cell: (site) => tally(site.servers) },
     { title: "Expires", sort: "expiry", from: "medium", cell: (site) => expiry(siteExpiry(site)) },
+    { title: "Key type", from: "wide", cell: (site) => site.key_type && name(site.key_type) },
     { title: "Renewed by", from: "wide", cell: renewedBy },
     { title: "Serial", from: "wide", cell: (site) => serial(site.is_chain_outdated ? undefined : site.serial) },
   ],

@@ -5,7 +5,7 @@ import { bytes, certificate } from "../certificate.js";
 import { ending, endingSoon, time, when } from "../dates.js";
 import { menu } from "../dialog.js";
 import { h, icon } from "../dom.js";
-import { soonDays } from "../expiry.js";
+import { soonDays } from "../constants.js";
 import { exportMenu } from "../export.js";
 import { lastUseCell, unusedFilter, unusedFor } from "../keys/lastuse.js";
 import { canRevoke, isDeleted, restoration, revoke, scheduleDeletion, toggle } from "../keys/retire.js";

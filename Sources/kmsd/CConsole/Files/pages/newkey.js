@@ -1,5 +1,6 @@
 // New security object: imported from a file, or generated in the KMS.
 import { ask, base64, Refusal } from "../api.js";
+import { defaultSizes } from "../constants.js";
 import { stamp } from "../dates.js";
 import { complaint } from "../dialog.js";
 import { h, put } from "../dom.js";
@@ -32,7 +33,7 @@ const curveUses = [
 
 /** @type {Record<string, [string, string][]>} */
 const sizes = {
-  RSA: [["3072", "3072 bits"], ["2048", "2048 bits"], ["4096", "4096 bits"]],
+  RSA: [["2048", "2048 bits"], ["3072", "3072 bits"], ["4096", "4096 bits"]],
   EC: [["NistP256", "P-256"], ["NistP384", "P-384"], ["NistP521", "P-521"], ["SecP256K1", "secp256k1"], ["Ed25519", "Ed25519"],
     ["Ed448", "Ed448"], ["X25519", "X25519"], ["X448", "X448"]],
   AES: [["256", "256 bits"], ["192", "192 bits"], ["128", "128 bits"]],
@@ -87,7 +88,7 @@ export async function newKey({ query }) {
     sizeField.hidden = isImport || !sizes[type.value];
     renewal.hidden = renewal.disabled = !["RSA", "EC", "CERTIFICATE"].includes(type.value);
     put(sizeLabel, type.value === "EC" ? "Curve" : "Size");
-    put(size, ...(sizes[type.value] ?? []).map(([value, text]) => h("option", { value }, text)));
+    put(size, ...(sizes[type.value] ?? []).map(([value, text]) => h("option", { value, selected: value === defaultSizes[type.value] }, text)));
     shapeUses();
   }
 

@@ -4,7 +4,7 @@ import { ask, page } from "../api.js";
 import { use } from "../chart.js";
 import { endingSoon, isDue, when } from "../dates.js";
 import { h } from "../dom.js";
-import { soonDays } from "../expiry.js";
+import { soonDays } from "../constants.js";
 import { awaitsCertificate, siteAddress, siteExpiry, siteTitle } from "../fleet/reports.js";
 import { findings, severityOf, watchFleet, withCode } from "../fleet/trouble.js";
 import { foldedKeys, keyName, versionName } from "../keys/versions.js";

@@ -25,6 +25,7 @@ export async function site(place) {
       ["Problem", site.problem && name(site.problem)],
       ["Names", site.names.length > 0 && name(site.names.join(", "))],
       ["Key", object ? h("a", { href: `#/keys/${object.kid}` }, name(key)) : name(key)],
+      ["Key type", site.key_type && name(site.key_type)],
       ["Group", site.group && name(site.group)],
       ["Renewed by", renewedBy(site)],
       ["Stored certificate", awaitsCertificate(site) ? "a placeholder, until the first certificate is issued"

@@ -8,7 +8,8 @@ extension RekeyRequest {
     /// The request for the object that takes the place of `old`: like it, but for what this one says and may say.
     func replacement(of old: Sobject, in context: LibraryContext) throws(KMSError) -> SobjectRequest {
         var request = object
-        guard object.objType == nil || object.objType == old.objType else {
+        let type = object.objType ?? old.objType
+        guard old.canBeReplaced(by: type) else {
             throw .badRequest("Field \"obj_type\": rotation does not change the type, which is \(old.objType.rawValue)")
         }
         guard object.groupID == nil || object.groupID?.lowercased() == old.groupID else {
@@ -17,11 +18,13 @@ extension RekeyRequest {
         guard object.transient != true else {
             throw .badRequest("Field \"transient\": rotation cannot create a transient object")
         }
-        request.objType = old.objType
+        request.objType = type
         if object.value == nil {
-            request.keySize = object.keySize ?? old.keySize
-            request.ellipticCurve = object.ellipticCurve ?? old.ellipticCurve
-            request.pubExponent = object.pubExponent ?? object.rsa?.publicExponent ?? old.rsa?.publicExponent
+            if type == old.objType {
+                request.keySize = object.keySize ?? (object.ellipticCurve == nil ? old.keySize : nil)
+                request.ellipticCurve = object.ellipticCurve ?? old.ellipticCurve
+                request.pubExponent = object.pubExponent ?? object.rsa?.publicExponent ?? old.rsa?.publicExponent
+            }
             guard !old.publicOnly else {
                 throw .badRequest("Field \"value\" is needed: a public key or certificate cannot be generated")
             }
@@ -39,6 +42,11 @@ extension RekeyRequest {
 }
 
 extension Sobject {
+    /// A private key's successor can have another algorithm.
+    func canBeReplaced(by type: ObjectType) -> Bool {
+        type == objType || (type.isAsymmetric && objType.isAsymmetric && !publicOnly)
+    }
+
     /// Whether both are for the same key pair, as a certificate and its renewal can be.
     func hasKey(of other: Sobject) -> Bool { pubKey != nil && pubKey == other.pubKey }
 

@@ -24,7 +24,7 @@ struct ReplacementController {
         try await core.change(by: principal, context) { db in
             var replaced = try record(old, principal, in: db)
             var replacement = try record(new, principal, in: db)
-            guard replaced.object.objType == replacement.object.objType else {
+            guard replaced.object.canBeReplaced(by: replacement.object.objType) else {
                 throw KMSError.badRequest("Field \"replacement\" must be of the same type as the replaced object")
             }
             let name = replaced.object.quotedLabel
