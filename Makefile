@@ -285,7 +285,7 @@ BORINGSSL = /usr/lib/$(shell $(CC) -print-multiarch)/android
 	$(CC) -O2 -Wall -Wextra -o $@ $< -ldl
 
 # A whole run writes Benchmarks/RESULTS.md. Benchmarks/README.md explains ONLY, MINUTES and BASELINE.
-bench: bench-packages products venv .venv-bench/installed bench-programs
+bench: bench-packages products venv conda-programs .venv-bench/installed bench-programs
 	@.venv-bench/bin/python Benchmarks/bench.py --build .build --programs .bench --results Benchmarks/RESULTS.md \
 		$${ONLY:+"--only=$$ONLY"} $${MINUTES:+"--minutes=$$MINUTES"} $${BASELINE:+"--baseline=$$BASELINE"}
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import matplotlib
 from matplotlib.figure import Figure
 
-from sites import P256, RSA
+from sites import P384, RSA3072
 from table import margin
 from testbed import Subject
 from tls_servers import CLIENTS, KeyFile, KeyInKMS, SoftHSM
@@ -15,7 +15,7 @@ from tls_servers import CLIENTS, KeyFile, KeyInKMS, SoftHSM
 
 def draw(rates: Mapping[Subject, Sequence[float]], file: Path) -> None:
     figure = Figure(figsize=(8.5, 2.8), layout="constrained")
-    for axes, kind in zip(figure.subplots(1, 2, sharex=True, sharey=True), (RSA, P256)):
+    for axes, kind in zip(figure.subplots(1, 2, sharex=True, sharey=True), (P384, RSA3072)):
         subjects: dict[str, Subject] = {"key file": KeyFile(kind), "SoftHSM": SoftHSM(kind)}
         subjects |= {f"kmsd at {latency} ms": KeyInKMS(kind, latency) for latency in CLIENTS}
         for label, subject in subjects.items():

@@ -21,7 +21,7 @@ import pausing
 import round_trips
 from servers import run, sign_body
 from signatures import MESSAGE, KmsdSigns, checked_key
-from sites import P256
+from sites import P256, P384, RSA3072
 from table import Target, at_least, at_most
 from testbed import Subject, Testbed
 from tls_servers import BlockingKMS, KeyInKMS, OtherServer, RemoteSoftHSM
@@ -153,13 +153,14 @@ FIGURES = [
     *round_trip_figures("OpenBao", restartable="stored_openbao"),
     Figure("Worker memory a minute after a burst ÷ before", round_trips.memory_after_burst, at_most(2), is_quiet=True),
     Figure("Round trips after idle minutes: libp11", round_trips.of_idle_libp11, at_most(1), is_quiet=True),
-    Figure("Handshakes/s, P-256: libp11, kmsd", rate(BlockingKMS(P256))),
-    Figure("Handshakes/s, P-256: libp11, SoftHSM by p11-kit", rate(RemoteSoftHSM(P256))),
-    Figure("Handshakes/s, P-256: libp11, kmsd at 50 ms", rate(BlockingKMS(P256, 50))),
-    Figure("Handshakes/s, P-256: libp11, SoftHSM by p11-kit at 50 ms", rate(RemoteSoftHSM(P256, 50))),
+    Figure("Handshakes/s, P-384: libp11, kmsd", rate(BlockingKMS(P384))),
+    Figure("Handshakes/s, P-384: libp11, SoftHSM by p11-kit", rate(RemoteSoftHSM(P384))),
+    Figure("Handshakes/s, P-384: libp11, kmsd at 50 ms", rate(BlockingKMS(P384, 50))),
+    Figure("Handshakes/s, P-384: libp11, SoftHSM by p11-kit at 50 ms", rate(RemoteSoftHSM(P384, 50))),
+    Figure("Handshakes/s, RSA-3072: libp11, kmsd", rate(BlockingKMS(RSA3072))),
     Figure(
-        "Handshakes/s, P-256: Traffic Server, kmsd at 50 ms",
-        rate(OtherServer(P256, 50, program=pausing.traffic_server)),
+        "Handshakes/s, P-384: Traffic Server, kmsd at 50 ms",
+        rate(OtherServer(P384, 50, program=pausing.traffic_server)),
     ),
     Figure("Extra seconds of nginx -t: 1,000 sites, kmsd at 50 ms", many_sites.extra_seconds),
     Figure(

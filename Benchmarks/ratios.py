@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from cold_start import ColdCurl, ColdKMS, ColdSoftHSM
+from ml_dsa import KmsdSignsMLDSA, MLDSASpeed
 from nginx import NEWER_ROOT
 from signatures import (
     DefaultSigns,
@@ -15,7 +16,7 @@ from signatures import (
     OpenSSLSpeed,
     RemoteSoftHSMSigns,
 )
-from sites import P256, P384, RSA, RSA3072
+from sites import P256, P384, RSA3072
 from table import Result, Target, at_least, at_most, margin, number
 from testbed import Subject
 from tls_servers import HTTP3, HAProxyKeyFile, HAProxyService, KeyFile, KeyInKMS, KMSUnderNginx, LoneHandshake, SoftHSM
@@ -60,38 +61,38 @@ RATIOS = [
         KeyFile(P384, root=NEWER_ROOT),
         at_least(0.95),
     ),
+    Ratio("NGINX, P-384: OpenBao at 50 ms ÷ key file", KeyInKMS(P384, 50, openbao=True), KeyFile(P384)),
+    Ratio("NGINX, P-384: kmsd ÷ SoftHSM", KeyInKMS(P384), SoftHSM(P384)),
+    Ratio("NGINX, P-384, two workers: kmsd ÷ SoftHSM", KeyInKMS(P384, workers=2), SoftHSM(P384, workers=2)),
     Ratio("NGINX, RSA-3072: kmsd ÷ key file", KeyInKMS(RSA3072), KeyFile(RSA3072), at_least(1.3)),
-    Ratio("NGINX, RSA-2048: kmsd ÷ key file", KeyInKMS(RSA), KeyFile(RSA), at_least(1.15)),
-    Ratio("NGINX, RSA-2048: kmsd at 50 ms ÷ key file", KeyInKMS(RSA, 50), KeyFile(RSA)),
-    Ratio("NGINX, RSA-2048: kmsd ÷ SoftHSM", KeyInKMS(RSA), SoftHSM(RSA), at_least(1.3)),
-    Ratio(
-        "NGINX, RSA-2048, two workers: kmsd ÷ SoftHSM", KeyInKMS(RSA, workers=2), SoftHSM(RSA, workers=2), at_least(1.1)
-    ),
+    Ratio("NGINX, RSA-3072: kmsd at 50 ms ÷ key file", KeyInKMS(RSA3072, 50), KeyFile(RSA3072)),
+    Ratio("NGINX, RSA-3072: kmsd ÷ SoftHSM", KeyInKMS(RSA3072), SoftHSM(RSA3072), at_least(1.3)),
     Ratio("NGINX, P-256: kmsd ÷ key file", KeyInKMS(P256), KeyFile(P256), at_least(0.72)),
-    Ratio("NGINX, P-256: kmsd at 50 ms ÷ key file", KeyInKMS(P256, 50), KeyFile(P256), at_least(0.65)),
     Ratio(
         "NGINX, P-256: engine URI at 50 ms ÷ key reference",
         KeyInKMS(P256, 50, engine_uri=True),
         KeyInKMS(P256, 50),
         at_least(0.95),
     ),
-    Ratio("NGINX, P-256: OpenBao at 50 ms ÷ key file", KeyInKMS(P256, 50, openbao=True), KeyFile(P256), at_least(0.6)),
-    Ratio("NGINX, P-256: kmsd ÷ SoftHSM", KeyInKMS(P256), SoftHSM(P256)),
-    Ratio("HAProxy, P-256: service with kmsd ÷ key file", HAProxyService(), HAProxyKeyFile()),
-    Ratio(
-        "HAProxy, P-256: ssl-mode-async at 50 ms ÷ key file", HAProxyService(P256, 50, pauses=True), HAProxyKeyFile()
-    ),
-    Ratio("HTTP/3, P-256: kmsd at 50 ms ÷ kmsd at 0 ms", HTTP3(P256, 50), HTTP3(P256), at_least(0.9)),
-    Ratio("Worker CPU, RSA-2048: kmsd ÷ key file", KeyInKMS(RSA), KeyFile(RSA), at_most(0.6), cpu=True),
-    Ratio("Worker CPU, P-256: kmsd ÷ key file", KeyInKMS(P256), KeyFile(P256), at_most(1.25), cpu=True),
     Ratio("NGINX, P-256 key file: with our module ÷ without", KeyFile(loads_module=True), KeyFile(), at_least(0.95)),
+    Ratio("HAProxy, P-384: service with kmsd ÷ key file", HAProxyService(P384), HAProxyKeyFile(P384)),
+    Ratio(
+        "HAProxy, P-384: ssl-mode-async at 50 ms ÷ key file",
+        HAProxyService(P384, 50, pauses=True),
+        HAProxyKeyFile(P384),
+    ),
+    Ratio("HAProxy, RSA-3072: service with kmsd ÷ key file", HAProxyService(RSA3072), HAProxyKeyFile(RSA3072)),
+    Ratio("HTTP/3, P-256: kmsd at 50 ms ÷ kmsd at 0 ms", HTTP3(P256, 50), HTTP3(P256), at_least(0.9)),
+    Ratio("Worker CPU, P-384: kmsd ÷ key file", KeyInKMS(P384), KeyFile(P384), at_most(0.6), cpu=True),
+    Ratio("Worker CPU, RSA-3072: kmsd ÷ key file", KeyInKMS(RSA3072), KeyFile(RSA3072), at_most(0.6), cpu=True),
+    Ratio("Worker CPU, P-256: kmsd ÷ key file", KeyInKMS(P256), KeyFile(P256), at_most(1.25), cpu=True),
     Ratio("Signatures, P-384: kmsd ÷ OpenBao", KmsdSigns(P384), OpenBaoSigns(P384), at_least(2)),
-    Ratio("Signatures, RSA-2048: kmsd ÷ openssl speed", KmsdSigns(RSA), OpenSSLSpeed(RSA), at_least(0.8)),
-    Ratio("Signatures, P-256: kmsd ÷ openssl speed", KmsdSigns(P256), OpenSSLSpeed(P256), at_least(0.18)),
+    Ratio("Signatures, RSA-3072: kmsd ÷ openssl speed", KmsdSigns(RSA3072), OpenSSLSpeed("rsa3072"), at_least(0.8)),
+    Ratio("Signatures, ML-DSA-65: kmsd ÷ openssl speed", KmsdSignsMLDSA(), MLDSASpeed()),
     Ratio("Signatures, P-256: kmsd ÷ OpenBao", KmsdSigns(P256), OpenBaoSigns(P256), at_least(2.8)),
     Ratio("Signatures, P-256: service's credential ÷ server's", KmsdSigns(P256, True), KmsdSigns(P256), at_least(0.95)),
-    Ratio("KMS CPU, RSA-2048: kmsd ÷ openssl speed", KmsdSigns(RSA), OpenSSLSpeed(RSA), cpu=True),
-    Ratio("KMS CPU, P-256: kmsd ÷ OpenBao", KmsdSigns(P256), OpenBaoSigns(P256), cpu=True),
+    Ratio("KMS CPU, P-384: kmsd ÷ OpenBao", KmsdSigns(P384), OpenBaoSigns(P384), cpu=True),
+    Ratio("KMS CPU, RSA-3072: kmsd ÷ openssl speed", KmsdSigns(RSA3072), OpenSSLSpeed("rsa3072"), cpu=True),
     batches("KMS CPU, P-256 handshake: kmsd", KMSUnderNginx(), at_most(0.65)),
     batches("KMS CPU, P-256 handshake: OpenBao", KMSUnderNginx(openbao=True), at_most(0.35)),
     batches("Time of a lone handshake: kmsd", LoneHandshake(), at_most(1.02)),
@@ -99,7 +100,7 @@ RATIOS = [
     Ratio("Cold start with the system's CAs: kmsd ÷ SoftHSM", ColdKMS(system_cas=True), ColdSoftHSM(), cpu=True),
     Ratio("Cold start: one request of curl ÷ SoftHSM", ColdCurl(), ColdSoftHSM(), cpu=True),
     Ratio("C_Sign, eight threads, no verification: module ÷ libcurl", ModuleSigns(8), LibcurlSigns(8)),
-    Ratio("C_Sign, P-256, one thread: kmsd ÷ SoftHSM by p11-kit", DefaultSigns(P256, 1), RemoteSoftHSMSigns(P256, 1)),
+    Ratio("C_Sign, P-384, one thread: kmsd ÷ SoftHSM by p11-kit", DefaultSigns(P384, 1), RemoteSoftHSMSigns(P384, 1)),
     Ratio(
         "C_Sign, P-256, eight threads: kmsd ÷ SoftHSM by p11-kit", DefaultSigns(P256, 8), RemoteSoftHSMSigns(P256, 8)
     ),

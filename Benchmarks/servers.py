@@ -99,9 +99,9 @@ class Program:
 class Kmsd(KmsdProcess):
     """kmsd with its defaults; an app that authenticates with a session token, as clients do."""
 
-    def __init__(self, program: Path, directory: Path):
+    def __init__(self, program: Path, directory: Path, environment: dict[str, str] | None = None):
         super().__init__(program, directory / "kmsd", "warning")
-        self.environment = dict(os.environ)
+        self.environment = environment or dict(os.environ)
         self.initialize()
         # Growth is measured with more records than the default limit keeps in the database.
         (self.data / "retention.conf").unlink(missing_ok=True)

@@ -7,11 +7,12 @@ import subprocess
 from dataclasses import dataclass
 from functools import cache
 from itertools import islice
+from pathlib import Path
 
 from backends import KmsdKms, OpenBaoKms
 from remote_token import behind_p11_kit
 from servers import Failure, Kmsd, OpenBao
-from sites import P256, RSA, with_private_key
+from sites import RSA, with_private_key
 from testbed import Testbed
 from tokens import KEY, Token, softhsm_token
 from turns import LoadGenerator, Sample, Turn
@@ -62,28 +63,32 @@ class OpenBaoSigns:
         )
 
 
-@dataclass(frozen=True)
-class OpenSSLSpeed:
-    kind: str
-    # openssl accepts only whole seconds.
-    seconds = 1.0
+def speed_turn(openssl: Path | str, algorithm: str, report: str = r"R\d+") -> Turn:
+    """Each process reports count, key and seconds of its signatures. Its verifications are not needed."""
 
-    def start(self, bed: Testbed) -> Turn:
-        return self._turn
-
-    def _turn(self, seconds: float) -> Sample:
-        algorithm = {RSA: "rsa2048", P256: "ecdsap256"}[self.kind]
-        command = ["openssl", "speed", "-mr", "-multi", "2", "-seconds", str(round(seconds)), algorithm]
+    def turn(seconds: float) -> Sample:
+        command = [str(openssl), "speed", "-mr", "-multi", "2", "-seconds", str(round(seconds)), algorithm]
         with subprocess.Popen(
             command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, start_new_session=True
         ) as process:
-            # Each process reports count, bits and seconds of its signatures. Its verifications are not needed.
-            reports = (re.match(r"\+R\d+:(\d+):\d+:([\d.]+)", line) for line in process.stderr or ())
-            rates = [int(report[1]) / float(report[2]) for report in islice(filter(None, reports), 2)]
+            reports = (re.match(rf"\+{report}:(\d+):[^:]+:([\d.]+)", line) for line in process.stderr or ())
+            rates = [int(one[1]) / float(one[2]) for one in islice(filter(None, reports), 2)]
             os.killpg(process.pid, signal.SIGKILL)
         if len(rates) != 2:
             raise Failure(f"`{' '.join(command)}` reported no rate. Run it to see why.")
         return Sample(sum(rates), 2e6 / sum(rates))
+
+    return turn
+
+
+@dataclass(frozen=True)
+class OpenSSLSpeed:
+    algorithm: str
+    # openssl accepts only whole seconds.
+    seconds = 1.0
+
+    def start(self, bed: Testbed) -> Turn:
+        return speed_turn("openssl", self.algorithm)
 
 
 def _token_signs(bed: Testbed, token: Token, label: str, threads: int) -> LoadGenerator:
