@@ -7,6 +7,7 @@ import KMSHealth
 import KMSServices
 import KMSServing
 import KMSSupport
+import OpenSSLCrypto
 import TestSupport
 import Testing
 
@@ -75,6 +76,21 @@ struct MachineTests {
         #expect(try web.sync()?.status.state == .ok)
         (web.kms.versions, web.kms.stored) = backup
         #expect(try web.sync()?.status.state == .formerKey && web.status()?.severity == .failure)
+    }
+
+    @Test func aSiteThatIsAddedAgainAfterARestoreHasNoFormerKey() throws {
+        let lost = try #require(web.kms.stored)
+        _ = try web.sync()
+        _ = try web.kms.rotate(key: "www")
+        let key = try #require(web.kms.key("www").publicKeyInfo)
+        web.kms.versions.removeFirst()
+        web.clock.advance(seconds: 60)
+        let context = try TestContext.get()
+        let rules = CertificateRules(in: context, anchors: TrustAnchors([], in: context)) { web.clock.time }
+        web.kms.stored = try .placeholder(for: key, names: lost.names, rules: rules)
+        _ = try? web.sync()
+        try renew()
+        #expect(try web.sync()?.status.state == .ok)
     }
 
     @Test func aDamagedRecordNeitherForgetsAFormerKeyNorLooksHealthy() throws {

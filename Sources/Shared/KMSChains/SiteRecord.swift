@@ -107,6 +107,7 @@ extension SiteRecord: Codable {
 
 extension CertificateChain {
     private static var placeholderName: NameAttribute { .commonName("kmsctl placeholder") }
+    private static var placeholderBackdating: Int64 { 3_600 }
 
     /// A certificate that NGINX loads, and that no client accepts. It stands in until a site's first real one.
     package static func placeholder(for publicKeyInfo: [UInt8], names: [AlternativeName], rules: CertificateRules)
@@ -115,7 +116,7 @@ extension CertificateChain {
         let context = rules.context
         let draft = try CertificateDraft(
             serialNumber: CertificateDraft.serialNumber(bytes: 8, in: context), subject: [placeholderName],
-            notBefore: rules.now - 3_600, notAfter: rules.now + 365 * 86_400,
+            notBefore: rules.now - placeholderBackdating, notAfter: rules.now + 365 * 86_400,
             publicKey: PublicKey(subjectPublicKeyInfo: publicKeyInfo, in: context),
             extensions: [.isNoAuthority] + (names.isEmpty ? [] : [.alternativeNames(names)]))
         let leaf = try draft.signed(
@@ -126,6 +127,9 @@ extension CertificateChain {
     package var isPlaceholder: Bool {
         leaf.namesIssuer(leaf) && NameAttribute.all(of: leaf.subject) == [Self.placeholderName]
     }
+
+    /// When it was made, as far as it says.
+    package var issuedAt: Int64 { validity.lowerBound + (isPlaceholder ? Self.placeholderBackdating : 0) }
 
     /// Whether it is a CA's. `openssl req -x509` marks a server's self-signed certificate as one too.
     package var isAuthority: Bool {

@@ -42,7 +42,7 @@ struct FormerKeys {
             awaitsReturn = true
             // A chain file outlives the restore, so only its history has the earlier key.
             return ([seen.storedChain].compactMap(\.self) + seen.history).first { chain in
-                keys.canSign[chain.publicKeyInfo] == true && chain.validity.lowerBound < installed.validity.lowerBound
+                keys.canSign[chain.publicKeyInfo] == true && chain.issuedAt < installed.issuedAt
             }?.publicKeyDigest
         }
         try save(digests[server.formerKeysFile, default: []].union(returns), to: server.formerKeysFile)

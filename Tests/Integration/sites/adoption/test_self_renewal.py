@@ -130,7 +130,9 @@ def test_a_lost_folder_after_a_theft(web):
     web("sync", "--site", HOST, "--force")
     stolen = web.served()
     rotate = ("site", "rotate", HOST, "--compromised", "--yes", "--force", "--nginx-conf", web.nginx.configuration)
-    web.kms.run_kmsctl(*rotate, **web.env)
+    result = web.kms.run_kmsctl(*rotate, check=False, **web.env)
+    # Pebble has not issued the adopted certificate.
+    assert result.returncode == 6 and "the old key is revoked, but the certificate" in output_of(result)
     current = web.served()
     assert current.public_key() != stolen.public_key()
     web.nginx.stop()
