@@ -53,10 +53,11 @@ struct ConsoleTests {
         }
     }
 
-    @Test func theConsoleGetsItsThresholdFromKMSD() async throws {
+    @Test func theConsoleGetsItsConstantsFromKMSD() async throws {
         try await TestKMS.run { kms in
             let module = try await kms.ask(.get, "/console/constants.js")
-            #expect(module.text == "export const soonDays = 30;\n")
+            #expect(module.text.contains("export const soonDays = 30;"))
+            #expect(module.text.contains(#"export const defaultSizes = { EC: "NistP384", RSA: "3072" };"#))
         }
     }
 

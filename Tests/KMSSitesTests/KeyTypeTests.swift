@@ -65,6 +65,7 @@ struct KeyTypeTests {
             return try KeyTypeRule(replacing: web.kms.key("www"), in: kms).typeAfterImport(ofKey: "www", record)
         }
         report(families: "EC RSA")
+        web.kms.importedVersions = []
         #expect(try type() == nil)
         web.kms.importedVersions = [0]
         #expect(try type() == .p384)

@@ -455,6 +455,7 @@ def test_a_renewer_with_a_folder_and_its_own_ca(web, backend, binaries, tmp_path
     renewer("status")
 
 
+@backends(*CLOUDS)
 def test_a_site_moves_to_a_key_of_another_type(web, backend, binaries, pebble, tmp_path):
     as_admin = use_printed_policies(web, backend, printed(binaries, backend, tmp_path / "print"), tmp_path)
     name = "types.example.com"

@@ -122,8 +122,10 @@ def test_to_rsa_and_back_with_a_rollback_a_theft_and_a_removal(group, pebble):
 
 
 def signing_keys(group) -> list[str]:
-    keys = [key for key in group.kms.json("key", "list", "--group", group.name) if key["obj_type"] in ("EC", "RSA")]
-    if not isinstance(group.kms, TransitAdmin):
+    is_transit = isinstance(group.kms, TransitAdmin)
+    objects = group.kms.json("key", "list", *(() if is_transit else ("--group", group.name)))
+    keys = [key for key in objects if key["obj_type"] in ("EC", "RSA")]
+    if not is_transit:
         return [key["kid"] for key in keys if key["state"] == "Active" and key["enabled"]]
 
     def signs(kid: str) -> bool:
@@ -138,9 +140,9 @@ def test_an_imported_keys_replacement(group):
     told, pinned, weak_rsa = "told.example.com", "pinned.example.com", "rsa.example.com"
     web = adopt(group, {told: ("--elliptic-curve=secp256r1",), pinned: (), weak_rsa: ("--key-type=rsa",)})
     group.set_up_renewer("--site", pinned, "--imported-keys=keep")
-    group.renewer("renewer", "run", "--force")
-    group.sync()
     expected = {HOST: "P-384", told: "P-256", pinned: "P-256", weak_rsa: "RSA-3072"}
+    group.renewer("renewer", "run", "--force", *(f"--site={name}" for name in expected))
+    group.sync()
     assert {name: key_type(web.served(name)) for name in expected} == expected
     # A generated key keeps its type.
     assert "has a new key" in group.renewer("site", "rotate", told)
@@ -153,7 +155,7 @@ def test_an_imported_keys_replacement(group):
 
 def test_what_a_server_or_the_ca_cannot_do_is_refused(group):
     web = adopt(group)
-    block, keys = web.root / "sites" / HOST, group.keys()
+    block, keys = web.root / "sites" / HOST, signing_keys(group)
     original = block.read_text()
     block.write_text(original.replace("server_name", "ssl_ciphers ECDHE-ECDSA-AES128-GCM-SHA256; server_name"))
     web.nginx.reload()
@@ -161,7 +163,7 @@ def test_what_a_server_or_the_ca_cannot_do_is_refused(group):
     refusal = group.renewer("site", "rotate", HOST, "--key-type", "RSA-3072", code=1)
     assert web.name in refusal and "ECDHE-RSA-AES128-GCM-SHA256" in refusal
     group.renewer("site", "rotate", HOST, "--key-type", "ML-DSA-65", code=2)
-    assert group.keys() == keys
+    assert signing_keys(group) == keys
     block.write_text(block.read_text().replace("SHA256;", "SHA256:ECDHE-RSA-AES128-GCM-SHA256;"))
     web.nginx.reload()
     web("sync")
@@ -199,7 +201,9 @@ def test_a_service_follows(group, request):
             group.renewer("site", "rotate", HOST, "--key-type", wanted)
             group.sync()
             wait_until(lambda: key_type(web.served(HOST, haproxy.port)) == wanted, "HAProxy's reload")  # noqa: B023
-    assert traffic.successes() and not traffic.failures() and web.uses_kms(HOST, haproxy.port)
+    # The response has no page.
+    assert traffic.visits and all("204 No Content" in visit.error for visit in traffic.visits)
+    assert web.uses_kms(HOST, haproxy.port)
 
 
 def test_a_server_that_renews_by_itself(hosts, web, pebble):

@@ -157,4 +157,4 @@ class Host(ExitStack):
         with Traffic(self.port, self.clients, threads=2, pause=0.02) as traffic:
             wait_until(lambda: traffic.visits, "the first handshake")
             yield
-        assert [visit for visit in traffic.visits if visit.error] == []
+        assert not traffic.failures(), traffic.failures()

@@ -162,7 +162,8 @@ class Traffic:
     _crew: list[threading.Thread] = field(default_factory=list)
 
     def __enter__(self):
-        _use_p256(self.contexts)
+        # In TLS 1.2, the client's curves also limit the certificate's, and a site may move to P-384 meanwhile.
+        _use_p256([context for context in self.contexts if context.minimum_version == ssl.TLSVersion.TLSv1_3])
         self._crew = [threading.Thread(target=self._work, args=(number,)) for number in range(self.threads)]
         for member in self._crew:
             member.start()
