@@ -150,6 +150,6 @@ struct SiteCommandTests {
     @Test func aNewSitesKeyIsNotExportable() {
         _ = add("shop.example.com")
         #expect(
-            kms.keyRequests.map(\.keyOps) == [[.sign, .verify]] && kms.keyRequests.first?.ellipticCurve == .nistP256)
+            kms.keyRequests.map(\.keyOps) == [[.sign, .verify]] && kms.keyRequests.first?.ellipticCurve == .nistP384)
     }
 }

@@ -39,7 +39,7 @@ def test_the_pin_is_not_for_the_slot_after_an_empty_one(site):
 
 
 def test_key(site):
-    site.kms.run_kmsctl("key", "generate", "deleted", "--type", "ec", "--group", site.kms.group)
+    site.kms.run_kmsctl("key", "generate", "deleted", "--type", "ec", "--curve", "P-256", "--group", site.kms.group)
     file, old_file = site.reference("deleted"), site.hardware_reference("deleted")
     site.kms.run_kmsctl("key", "delete", "deleted", "--yes")
     assert 'no private key "deleted"' in error(site, file)

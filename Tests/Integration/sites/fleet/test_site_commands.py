@@ -47,7 +47,7 @@ def test_add_and_repeat(host, pebble):
     output = host.site("add", "WWW.example.com", env=host.timer_env)
     assert f"ssl_certificate     /etc/nginx/kms/{KEY}.pem;\n  ssl_certificate_key /etc/nginx/kms/{KEY}.pem;" in output
     first, objects = host.stored(KEY), host.objects()
-    assert "Pebble" in first.issuer.rfc4514_string() and first.public_key().curve.name == "secp256r1"
+    assert "Pebble" in first.issuer.rfc4514_string() and first.public_key().curve.name == "secp384r1"
     assert objects[KEY]["origin"] == "FortanixHSM" and "EXPORT" not in objects[KEY]["key_ops"]
     repeat = host.site_json("add", WWW)
     assert not repeat["changed"] and int(repeat["serial"], 16) == first.serial_number
