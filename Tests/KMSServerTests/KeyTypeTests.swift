@@ -26,6 +26,19 @@ func base64(hex: String) -> String { base64(bytes(hex)) }
 
 @Suite("Types of keys")
 struct KeyTypeTests {
+    @Test func onlyAPrivateKeysSuccessorChangesTheFamily() async throws {
+        try await TestKMS.run { kms in
+            let app = try await kms.app("web")
+            let ec = try await kms.key(#"{"name":"k","obj_type":"EC","elliptic_curve":"NistP256"}"#, app)
+            let rsa = try await kms.post("keys/rekey", #"{"name":"k","obj_type":"RSA","key_size":2048}"#, app)
+            let values = try [ec, rsa.expect(200).json(Sobject.self)].map { base64($0.pubKey ?? Data()) }
+            _ = try await kms.key(#"{"name":"p","obj_type":"EC","value":"\#(values[0])"}"#, app, imported: true)
+            let refusal = try await kms.post(
+                "keys/rekey", #"{"name":"p","obj_type":"RSA","value":"\#(values[1])"}"#, app)
+            #expect(refusal.status == 400 && refusal.text.contains("does not change the type"))
+        }
+    }
+
     @Test(
         "symmetric keys of every size are made, described and exported",
         arguments: [

@@ -19,6 +19,14 @@ struct KeyTypeTests {
         web = try SimulatedServer(.joined, isListed: true)
         web.kms.stored = try web.issue()
         renewer = try SimulatedRenewer(of: web)
+        try choose(.automatic)
+    }
+
+    private func choose(_ choice: ImportedKeyPolicy.Choice) throws {
+        let record = RenewerRecord(
+            host: "kms", thumbprint: renewer.account, acmeServer: "https://ca.test", usesDNS: true, httpPort: 80,
+            importedKeys: ImportedKeyPolicy(choice))
+        web.kms.others[0].customMetadata = [RenewerRecord.field: try Output.compact(record)]
     }
 
     private func report(families: String?, hasFallback: Bool? = nil) {
@@ -28,9 +36,9 @@ struct KeyTypeTests {
         kms.servings = [.init(server: "web1", host: "web1", lastReport: 1, standing: .current, site: site)]
     }
 
-    private func reasonToKeep(_ type: TLSKeyType, isForced: Bool = false) throws -> String? {
+    private func reasonToKeep(_ type: TLSKeyType, isForced: Bool = false, isForMany: Bool = false) throws -> String? {
         let fleet = try FleetAccess(session: SharedSession { kms }, renewers: [renewer.renewer()])
-        return try KeyTypeChange(to: type, isForMany: false, isForced: isForced)
+        return try KeyTypeChange(to: type, isForMany: isForMany, isForced: isForced)
             .reasonToKeep(fleet.site(named: "www"), fleet)
     }
 
@@ -45,6 +53,24 @@ struct KeyTypeTests {
         #expect(failureMessage { _ = try reasonToKeep(.rsa3072) }.contains("cannot serve RSA-3072: web1"))
         #expect(try reasonToKeep(.rsa3072, isForced: true) == nil && reasonToKeep(.p384) == nil)
         #expect(try reasonToKeep(.p256)?.contains("already has") == true)
+    }
+
+    @Test func aServerCanRuleOutP384ForAnECKey() throws {
+        report(families: "RSA")
+        #expect(failureMessage { _ = try reasonToKeep(.p384) }.contains("cannot serve P-384: web1"))
+    }
+
+    @Test func aFallbackStopsAChange() throws {
+        report(families: "EC RSA", hasFallback: true)
+        #expect(failureMessage { _ = try reasonToKeep(.p384) }.contains("has a fallback KMS"))
+    }
+
+    @Test func aPinnedKeyChangesOnlyAloneAndByForce() throws {
+        try choose(.keep)
+        report(families: "EC RSA")
+        #expect(failureMessage { _ = try reasonToKeep(.p384) }.contains("it is pinned"))
+        #expect(try reasonToKeep(.p384, isForced: true, isForMany: true)?.contains("it is pinned") == true)
+        #expect(try reasonToKeep(.p384, isForced: true) == nil)
     }
 
     @Test func noPublicCAGetsAnMLDSAKey() {

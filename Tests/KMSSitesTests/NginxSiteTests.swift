@@ -35,6 +35,24 @@ struct NginxSiteTests {
     }
 
     @Test(arguments: [
+        ("ssl_ciphers HIGH;", ""), ("ssl_ciphers ECDHE+aECDSA;", "RSA"), ("ssl_ciphers ECDHE+aRSA;", ""),
+        // A key in the KMS does no RSA key exchange.
+        ("ssl_ciphers ECDHE+aECDSA:AES128-GCM-SHA256;", "RSA"),
+        ("ssl_ciphers HIGH; ssl_conf_command CipherString ECDHE+aECDSA;", "RSA"),
+        ("ssl_ciphers ECDHE+aECDSA; ssl_protocols TLSv1.3;", ""),
+        ("ssl_ciphers ECDHE+aECDSA; ssl_protocols TLSv1.3; server { listen 443 ssl; ssl_protocols TLSv1.2; }", "RSA"),
+        ("ssl_conf_command SignatureAlgorithms ECDSA+SHA256:RSA-PSS+SHA256;", "EC MLDSA"),
+        ("ssl_conf_command SignatureAlgorithms ecdsa_secp384r1_sha384:mldsa65;", "RSA"),
+    ])
+    func theFamiliesToWhichAnECKeyCannotChange(http: String, unfit: String) throws {
+        let leaf = try PrivateKey.generateEC(.nistP256, in: TestContext.get()).certificate(from: ManualClock().time)
+        let uses = CertificateUses(try read(http + "server { listen 443 ssl; }"))
+        let file = try #require(uses.sites.last?.certificates.first)
+        let families = try uses.unfitFamilies(of: file, with: CertificateChain(leaf, candidates: []))
+        #expect(families.map(\.rawValue).sorted().joined(separator: " ") == unfit)
+    }
+
+    @Test(arguments: [
         ("", false), ("ssl_session_tickets off;", true), ("ssl_conf_command Options -SessionTicket;", true),
         ("ssl_session_tickets off; ssl_session_cache builtin;", true),
         ("ssl_session_tickets off; ssl_session_cache shared:a:1m;", false),

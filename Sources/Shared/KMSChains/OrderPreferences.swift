@@ -8,6 +8,8 @@ package struct OrderPreferences: Codable, Equatable, Sendable {
     package var preferredProfile: String?
     /// Whether the earlier ACME client was told a type of key, which an imported key's replacement then keeps.
     package var keepsKeyType: Bool?
+    /// Whether that client was told to keep the key itself, as for a TLSA record.
+    package var pinsKey: Bool?
 
     package init() {}
 

@@ -39,6 +39,14 @@ extension OtherKMS: KeyManager {
     }
 
     package func generate(_ request: SobjectRequest) throws -> Sobject {
+        if storesChains, let name = request.name, ContinuedKey.firstName(of: name) != name {
+            throw CommandFailure(
+                .input, "the name \"\(name)\" is reserved for a change of key type", remedy: "Choose another name.")
+        }
+        return try generateWithAnyName(request)
+    }
+
+    func generateWithAnyName(_ request: SobjectRequest) throws -> Sobject {
         created(try createWhole { try backend.generate(KeySpecification(request), deadline: deadline) }, request)
     }
 
@@ -90,11 +98,14 @@ extension OtherKMS: KeyManager {
                 return KeyChangePlan(targets: signing.map { KeyTarget(id: $0.keyID.text, name: $0.keyID.text) })
             }
         }
+        if change.stopsKey { try names.forEach(refuseContinuation) }
         var selected: Set<String> = []
         // The first part is last, so that a repeat finds an interrupted deletion.
-        let keys = try names.map { allVersions ? firstName($0) : $0 }.flatMap { try partNames(ofKey: $0).reversed() }
-            .map { KeyTarget(id: try wholeKey($0), name: $0) }
-            .filter { selected.insert($0.id).inserted }
+        let keys = try names.map { allVersions && keyName($0) != $0 ? firstName($0) : $0 }.flatMap {
+            try partNames(ofKey: $0).reversed()
+        }
+        .map { KeyTarget(id: try wholeKey($0), name: $0) }
+        .filter { selected.insert($0.id).inserted }
         return try keys.map { key in
             let name = keyName(key.id)
             // A key's name stops all its versions.

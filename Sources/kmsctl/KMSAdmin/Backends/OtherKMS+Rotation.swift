@@ -29,7 +29,7 @@ extension OtherKMS {
         material.name = try continuedKey(ContinuedKey.firstName(of: name)).nextName
         material.keyOps = KeyOperations(siteKeyOperations.values.union(isExportable ? [.export] : []))
         do {
-            _ = try generate(request(material, group: slot.group))
+            _ = try generateWithAnyName(request(material, group: slot.group))
         } catch var failure as CommandFailure where failure.cause == .refusal(.nameTaken) {
             let taken = (material.name ?? "").shellWord
             failure.remedy = "It was imported. Find out by whom, and erase it: `kmsctl key delete --now \(taken)`."
@@ -67,6 +67,15 @@ extension OtherKMS {
         return try continuedKey(name).parts.map(\.name)
     }
 
+    /// Without one of its continuations, a key would lose all later versions.
+    func refuseContinuation(named name: String) throws {
+        let first = ContinuedKey.firstName(of: name)
+        guard first != name, try partNames(ofKey: first).contains(name) else { return }
+        throw CommandFailure(
+            .refused, "\"\(name)\" holds versions of the key \"\(first)\"",
+            remedy: "Name \(first.shellWord), which includes them.")
+    }
+
     private func continuedKey(_ name: String) throws -> ContinuedKey {
         try ContinuedKey(name, continuation(named: name), read: continuation)
     }
@@ -94,7 +103,7 @@ extension OtherKMS {
     }
 
     /// Gives the name of a removed site to a new version, because OpenBao cannot free it without erasing the key.
-    package func replaceDeletedKey(_ old: Sobject) throws {
+    package func replaceDeletedKey(_ old: Sobject, as type: TLSKeyType) throws {
         let name: String = name(of: old)
         guard !old.keyOps.contains(.export) else {
             throw CommandFailure(
@@ -112,7 +121,7 @@ extension OtherKMS {
         }
         do {
             let versions = try chainsByVersion(name).versions.filter { $0.keyOps.contains(.sign) }
-            _ = try administer { try $0.rotate(wholeKey: parts.last ?? name, deadline: deadline) }
+            _ = try rotate(key: name, to: type, keepsExport: false)
             for version in versions where !old.enabled { try retire(version.keyID) }
         } catch {
             for part in parts where !old.enabled {

@@ -62,8 +62,9 @@ extension OtherKMS {
         }
     }
 
-    package func servings(ofKey name: String) throws -> [FleetTable.Serving]? {
-        try view { try objects(near: name) }?.servings(ofKey: name)
+    package func servings(ofKey given: String) throws -> [FleetTable.Serving]? {
+        let name = ContinuedKey.firstName(of: given)
+        return try view { try objects(near: name) }?.servings(ofKey: name)
     }
 
     package func servings(of server: FleetTable.Server) throws -> [FleetTable.Serving] {

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import CLibSSL
+import KMSChains
 import KMSModel
 import KMSSupport
+import OpenSSLCrypto
 
 extension CertificateUses {
     private static let knownCiphers: Locked<[String: Set<ObjectType>]> = Locked([:])
@@ -10,16 +12,36 @@ extension CertificateUses {
     package func hasTwin(_ file: String) -> Bool { sites(using: file).contains { $0.certificates.count > 1 } }
 
     /// The families to which this certificate's key cannot change, because some clients would fail.
-    package func unfitFamilies(of file: String) -> Set<ObjectType> {
-        guard !hasTwin(file) else { return [.ec, .rsa, .mldsa] }
-        return sites(using: file).reduce(into: []) { unfit, site in
-            let block = configuration.blocks[site.block]
-            let protocols = configuration.directives("ssl_protocols", in: block).flatMap { $0.words.dropFirst() }
-            guard protocols != ["TLSv1.3"], let ciphers = configuration.values(of: "ssl_ciphers", in: block).last,
-                case let served = Self.families(ofCiphers: ciphers), !served.isEmpty
-            else { return }
-            unfit.formUnion(Set([.ec, .rsa]).subtracting(served))
+    package func unfitFamilies(of file: String, with chain: CertificateChain?) -> Set<ObjectType> {
+        let blocks = sites(using: file).map { configuration.blocks[$0.block] }
+        var unfit = hasTwin(file) ? [.ec, .rsa, .mldsa] : Set(blocks.flatMap(familiesWithoutCiphers))
+        if let own = chain?.keyKind?.objectType { unfit.remove(own) }
+        return unfit.union(blocks.flatMap(familiesWithoutSignatures))
+    }
+
+    private func familiesWithoutCiphers(in block: NginxConfiguration.Block) -> Set<ObjectType> {
+        guard
+            let ciphers = command("CipherString", in: block) ?? configuration.values(of: "ssl_ciphers", in: block).last,
+            case let served = Self.families(ofCiphers: ciphers), served.count == 1
+        else { return [] }
+        // A port has the versions of its default server.
+        let hasOnlyTLS13 = sites.allSatisfy { site in
+            let protocols = configuration.directives("ssl_protocols", in: configuration.blocks[site.block])
+            return protocols.flatMap { $0.words.dropFirst() } == ["TLSv1.3"]
         }
+        return hasOnlyTLS13 ? [] : Set([.ec, .rsa]).subtracting(served)
+    }
+
+    /// For EC, this asks for the default curve.
+    private func familiesWithoutSignatures(in block: NginxConfiguration.Block) -> Set<ObjectType> {
+        guard let list = command("SignatureAlgorithms", in: block)?.lowercased() else { return [] }
+        let names: [ObjectType: [String]] = [.ec: ["ecdsa+sha384", "secp384r1"], .rsa: ["rsa"], .mldsa: ["mldsa"]]
+        return Set(names.filter { _, words in !words.contains { list.contains($0) } }.keys)
+    }
+
+    private func command(_ name: String, in block: NginxConfiguration.Block) -> String? {
+        configuration.directives("ssl_conf_command", in: block).last { $0.value.lowercased() == name.lowercased() }?
+            .words.last
     }
 
     /// Those that can sign a TLS 1.2 handshake.

@@ -18,7 +18,7 @@ extension NginxServer {
         guard site.hasCertificateFile else { return }
         if site.isManaged {
             seen.original = original(of: site, seen, observer)
-            seen.unfitFamilies = inventory.uses.unfitFamilies(of: site.certificateFile)
+            seen.unfitFamilies = inventory.uses.unfitFamilies(of: site.certificateFile, with: seen.installed)
             if depth == .full { findSurvivor(of: site, observer, into: &seen) }
         }
         if case .renewer(let renewer?) = site.renewedBy, seen.record?.usesHTTPChallenge == true,

@@ -53,15 +53,23 @@ package struct KeyTypeRule {
                 remedy: "Upgrade the KMS and their kmsctl, and run `kmsctl nginx sync` there.")
         }
         let unfit = servers.filter { $0.families?.split(separator: " ").contains("\(type.family.rawValue)") == false }
-        guard type.family != key.objType, !unfit.isEmpty else { return nil }
+        // Within a family, only the signature algorithms can be in the way, and those name P-384's hash.
+        guard type.family != key.objType || type == .p384, !unfit.isEmpty else { return nil }
         let cipher = type.family == .rsa ? "ECDHE-RSA-AES128-GCM-SHA256" : "ECDHE-ECDSA-AES128-GCM-SHA256"
         let step =
             type.family == .mldsa
             ? "They need OpenSSL 3.5, and a server block with one certificate."
-            : "Their ssl_ciphers need one such as \(cipher), and their server block one certificate."
+            : "They need a cipher such as \(cipher), any SignatureAlgorithms must allow the key, and the server block needs one certificate."
         return CommandFailure(
             .refused, "these servers cannot serve \(type.rawValue): \(Output.firstFew(unfit.map(\.title).unique))",
             remedy: step + " Then run `kmsctl nginx sync` there, and repeat this command.")
+    }
+
+    /// The same as below, for a key that may be no site's. Any other key keeps its type.
+    package static func typeAfterImport(ofSite name: String, in kms: any KeyManager) -> TLSKeyType? {
+        guard kms.storesChains, let record = (try? kms.chain(ofKey: name))?.notes.site, let key = try? kms.key(name)
+        else { return nil }
+        return KeyTypeRule(replacing: key, in: kms).typeAfterImport(ofKey: name, record)
     }
 
     /// The type that replaces an imported key unasked; nil for the key's own. Any doubt keeps that one.

@@ -42,6 +42,7 @@ package struct SiteRenewal: Codable, Equatable {
     /// What is stored with the site's first chain.
     package var record: SiteRecord {
         var record = SiteRecord(.server)
+        record.preferences.keepsKeyType = inherited?.preferences.keepsKeyType
         record.acmeServer = server
         return record
     }

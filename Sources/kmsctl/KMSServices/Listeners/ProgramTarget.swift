@@ -23,6 +23,7 @@ struct ProgramTarget: DeploymentTarget {
         private var control: any ProgramControl { server.control(of: service) }
         var configured: [Predecessor] { [] }
         var endangered: [Predecessor] { [] }
+        var probes: [TLSProbe] { service.isClient ? [] : handshakes().filter(\.hasChain).map(\.probe) }
 
         func now() -> Served { service.isClient ? control.signs(for: service) : Self.result(of: handshakes()) }
 

@@ -144,7 +144,12 @@ package final class Deployment {
 
     private func confirm(_ reload: Reload, rollBack: () -> Void) throws -> Outcome {
         let check = check(try CertificateChain(file: file))
-        let finding = observe(check.after(reload), by: check)
+        let (old, new) = (try? CertificateChain(file: previous).keyKind, check.chain.keyKind)
+        var finding = check.after(reload)
+        if case .served = finding, Set([old?.objectType, new?.objectType]) == [.ec, .rsa] {
+            finding = check.failureWithTLS12(server.control) ?? finding
+        }
+        finding = observe(finding, by: check)
         var outcome = Outcome.installed
         switch (finding, before) {
         case (.served, _): outcome = .deployed
@@ -157,11 +162,19 @@ package final class Deployment {
             throw CommandFailure(
                 .unreachable,
                 "with the new certificate, the handshake with \(probe.text) failed: \(failure.reason); \(file) was rolled back",
-                remedy: "See the server's error log, and run `kmsctl doctor`. The next run tries again.")
+                remedy: remedyOfRollback(from: new, to: old) + " The next run tries again.")
         default: if let failure = check.failure(finding) { throw failure }
         }
         try writing { _ = try PrivateFile.remove(previous) }
         return outcome
+    }
+
+    private func remedyOfRollback(from new: KeyKind?, to old: KeyKind?) -> String {
+        guard let new = new?.name, let old = old?.name, new != old else {
+            return "See the server's error log, and run `kmsctl doctor`."
+        }
+        return "The new key is \(new), so allow that in the server's ciphers and signature algorithms. Or run "
+            + "`kmsctl site rotate \(name.shellWord) --key-type \(old)` where the site is renewed."
     }
 
     private func check(_ chain: CertificateChain) -> any ServedCheck { server.check(chain, in: file) }

@@ -34,6 +34,8 @@ package protocol ServedCheck {
     var configured: [Predecessor] { get }
     /// What a reload would replace for clients of a name that the chain lacks.
     var endangered: [Predecessor] { get }
+    /// The handshakes that `now` makes.
+    var probes: [TLSProbe] { get }
     func now() -> Served
     /// Waits until the chain is served.
     func after(_ reload: Reload) -> Served
@@ -42,6 +44,23 @@ package protocol ServedCheck {
 }
 
 extension ServedCheck {
+    /// The failure of a client with TLS 1.2, whose ciphers each fit only one family of keys.
+    func failureWithTLS12(_ control: any ServerControl) -> Served? {
+        for var probe in probes {
+            probe.isLimitedToTLS12 = true
+            var finding = Served(chain, at: probe, control)
+            if case .other = finding {
+                // An old worker has answered.
+                Gate.pause(milliseconds: 1_000)
+                finding = Served(chain, at: probe, control)
+            }
+            if case .handshakeFailed(_, let failure) = finding, !failure.lacksVersion, !failure.isUnresponsive {
+                return finding
+            }
+        }
+        return nil
+    }
+
     /// Repeats the check while the old chain is served or the handshake fails, until the reload's deadline.
     package func result(by reload: Reload, maxAttempts: Int = .max) -> Served {
         for _ in 1..<maxAttempts {

@@ -141,8 +141,8 @@ package struct SiteRules {
     /// No step of sync repairs this.
     private func otherListener() -> Difference? {
         guard let fault = seen.listenerFault else { return nil }
-        let ciphers =
-            "Give \(site.server.text) ciphers for this type of key, such as ECDHE-ECDSA-AES128-GCM-SHA256 for an EC key, and reload it."
+        let cipher = "ECDHE-\(seen.installed?.isRSA == true ? "RSA" : "ECDSA")-AES128-GCM-SHA256"
+        let ciphers = "Give \(site.server.text) ciphers for this type of key, such as \(cipher), and reload it."
         return (
             .notServed,
             CommandFailure(.unreachable, fault.cause, remedy: fault.isOfVersion ? ciphers : advice(on: .listener))

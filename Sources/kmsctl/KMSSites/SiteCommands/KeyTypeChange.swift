@@ -38,9 +38,16 @@ package struct KeyTypeChange {
             guard !isForMany else { return keeps + cause + "." }
             throw CommandFailure(.refused, "\(site.title): \(cause)", remedy: "Change only each key's size or curve.")
         }
-        let advice = " To change it, run `kmsctl site rotate \(site.key.shellWord) --key-type \(type.rawValue)`."
-        if isForMany, access.pins(site), !kms.hasGenerated(newest) { return keeps + "it is pinned." + advice }
-        if isForMany, current.objType == .mldsa, type.family != .mldsa { return keeps + "it is post-quantum." + advice }
+        let command = "kmsctl site rotate \(site.key.shellWord) --key-type \(type.rawValue)"
+        if access.pins(site, isImported: !kms.hasGenerated(newest)), isForMany || !isForced {
+            let remedy = "If no client or TLSA record needs that key, run `\(command) --force`."
+            guard isForMany else { throw CommandFailure(.refused, keeps + "it is pinned", remedy: remedy) }
+            return keeps + "it is pinned. " + remedy
+        }
+        let isStronger = current.objType == .mldsa || current.ellipticCurve == .nistP521
+        if isForMany, isStronger, type.family != .mldsa {
+            return keeps + "it is stronger. To change it, run `\(command)`."
+        }
         if type.family != current.objType { try kms.checkServesAllClients(type.family) }
         try checkOthers(of: site, with: current, access)
         return nil
@@ -50,6 +57,11 @@ package struct KeyTypeChange {
         let kms = try access.kms()
         let servers = try access.servers(of: site)
         var obstacle = KeyTypeRule(replacing: key, in: kms).obstacle(to: type, among: servers ?? [])
+        if try kms.servings(ofKey: site.key)?.contains(where: { $0.site.hasFallback == true }) == true {
+            obstacle = CommandFailure(
+                .refused, "\(site.title) has a fallback KMS, and a copy in OpenBao or Vault cannot change its type",
+                remedy: "There, it would need `kmsctl key copy --to-name` after each rotation.")
+        }
         if type.family == .mldsa, let record = site.record, record.issuer == nil, record.renewal != .manual {
             obstacle = CommandFailure(
                 .input, "no public CA certifies an ML-DSA key for NGINX",

@@ -58,10 +58,12 @@ package final class SelfRenewedSite: SiteRenewer, RotationAccess {
 
     package func hasTwin(_ site: StoredSite) -> Bool { server.uses.hasTwin(installed.certificateFile) }
 
-    package func pins(_ site: StoredSite) -> Bool { false }
+    package func pins(_ site: StoredSite, isImported: Bool) -> Bool {
+        installed.renewal?.inherited?.preferences.pinsKey == true
+    }
 
     package func servers(of site: StoredSite) -> [KeyTypeRule.Server]? {
-        let unfit = server.uses.unfitFamilies(of: installed.certificateFile)
+        let unfit = server.uses.unfitFamilies(of: installed.certificateFile, with: site.chain)
         return [(ServerReport.hostName, KeyTypeRule.families(without: unfit))]
     }
 

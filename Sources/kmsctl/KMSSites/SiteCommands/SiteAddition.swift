@@ -19,7 +19,7 @@ package struct SiteAddition {
         package var group: String?
         package var key: String?
         /// The type of its key; nil for any existing key, or a new one of the default type.
-        package var material: SobjectRequest?
+        package var keyType: TLSKeyType?
         /// An empty one removes the site's profile.
         package var profile: String?
         /// Nil for the site's earlier one, or for the default.
@@ -221,7 +221,7 @@ package struct SiteAddition {
         // Without --client, a client's site is meant only if no server has its name, and no CA is given.
         let wantsServer = options.grant.authority != nil || options.source != nil || found.contains { !$0.isForClient }
         if options.key == nil, isForClient || wantsServer { found.removeAll { $0.isForClient != isForClient } }
-        if found.count > 1, let type = options.material?.objType {
+        if found.count > 1, let type = options.keyType?.family {
             let same = try found.filter { try fleet.kms().key($0.key).objType == type }
             if !same.isEmpty { found = same }
         }
@@ -242,7 +242,7 @@ package struct SiteAddition {
             let isTaken: (String) -> Bool = { site.hasName($0) && (isNew || own?.hasName($0) != true) }
             guard let name = options.names.map(\.text).first(where: isTaken) else { continue }
             // NGINX serves an RSA and an EC certificate for the same names.
-            let type = try fleet.kms().existing(key)?.objType ?? options.material?.objType
+            let type = try fleet.kms().existing(key)?.objType ?? options.keyType?.family
             if let type, site.hasName(first), try fleet.kms().key(site.key).objType != type { continue }
             throw CommandFailure(
                 .refused, "\(name) already belongs to the site \(site.title), with the key \"\(site.key)\"",
@@ -263,18 +263,15 @@ package struct SiteAddition {
     }
 
     private func checkType(ofKey name: String) throws {
-        guard let wanted = options.material, let key = try fleet.kms().existing(name) else { return }
-        guard !key.hasType(of: wanted) else { return }
-        let type =
-            TLSKeyType.allCases.first {
-                $0.family == wanted.objType && $0.kind.bits == wanted.keySize ?? wanted.ellipticCurve?.bits
-            }?.rawValue ?? "TYPE"
-        var remedy = "To change the site's key, run `kmsctl site rotate \(name.shellWord) --key-type \(type)`."
+        guard let type = options.keyType, let key = try fleet.kms().existing(name), !key.has(type),
+            try (fleet.kms() as? OtherKMS)?.hasDeletedChain(ofKey: name) != true
+        else { return }
+        var remedy = "To change the site's key, run `kmsctl site rotate \(name.shellWord) --key-type \(type.rawValue)`."
         if key.state == .deleted {
             remedy = "Choose another name with --key, or erase that key: `kmsctl key delete --now \(name.shellWord)`."
-        } else if key.objType != wanted.objType {
+        } else if key.objType != type.family {
             remedy +=
-                " To give the site a second key, add --key \(name.prefix(42))-\(wanted.objType?.rawValue.lowercased() ?? "2")."
+                " To give the site a second key, add --key \(name.prefix(42))-\(type.family.rawValue.lowercased())."
         }
         throw CommandFailure(
             .refused, "the key \"\(name)\" exists, and has another type than --key-type", remedy: remedy)
@@ -321,7 +318,7 @@ package struct SiteAddition {
         }
         guard let renewer = fleet.contents.renewer(ofGroup: group) else { throw Self.lackOfRenewer }
         guard renewer.usesACME else { throw Renewer.lackOfACME(group: options.group) }
-        guard options.material?.objType != .mldsa || options.acmeServer != nil else {
+        guard options.keyType?.family != .mldsa || options.acmeServer != nil else {
             throw CommandFailure(.input, "no public CA certifies an ML-DSA key for NGINX", remedy: "Add --issuer CA.")
         }
         let kept: [AlternativeName] = site?.chain.issuedNames ?? []
@@ -400,12 +397,12 @@ package struct SiteAddition {
                     .refused, "the key \"\(name)\" exists in another group", remedy: "Choose another name with --key.")
             }
             if let transit = kms as? OtherKMS, try transit.hasDeletedChain(ofKey: name) {
-                try transit.replaceDeletedKey(old)
+                try transit.replaceDeletedKey(old, as: options.keyType ?? .defaultEC)
             } else if options.key == nil {
                 try kms.checkOrigin(of: old, stored: nil)
             }
         } else {
-            var request = options.material ?? TLSKeyType.defaultEC.material
+            var request = (options.keyType ?? .defaultEC).material
             try kms.checkServesAllClients(request.objType)
             request.name = name
             request.groupID = group

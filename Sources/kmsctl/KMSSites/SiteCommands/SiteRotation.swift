@@ -22,8 +22,8 @@ package protocol RotationAccess {
 
     /// Whether a certificate of another family has the site's names, such as an RSA one beside an EC one.
     func hasTwin(_ site: StoredSite) -> Bool
-    /// Whether the administrator has told the renewer to keep the site's imported key.
-    func pins(_ site: StoredSite) -> Bool
+    /// Whether clients may know the site's key, as from a TLSA record.
+    func pins(_ site: StoredSite, isImported: Bool) -> Bool
     /// Nil if the KMS keeps no reports.
     func servers(of site: StoredSite) throws -> [KeyTypeRule.Server]?
     /// Returns the site's chain once it is for this key.
@@ -46,7 +46,11 @@ extension FleetAccess: RotationAccess {
 
     package func hasTwin(_ site: StoredSite) -> Bool { !twins(of: site).isEmpty }
 
-    package func pins(_ site: StoredSite) -> Bool { renewer(of: site)?.keyPolicy.choice(forKey: site.key) == .keep }
+    /// A choice for one site outlasts its imported key, because its clients go on pinning.
+    package func pins(_ site: StoredSite, isImported: Bool) -> Bool {
+        guard let policy = renewer(of: site)?.keyPolicy else { return false }
+        return (isImported ? policy.choice(forKey: site.key) : policy.sites[site.key]) == .keep
+    }
 
     package func servers(of site: StoredSite) throws -> [KeyTypeRule.Server]? {
         try kms().servings(ofKey: site.key).map(KeyTypeRule.servers)

@@ -327,6 +327,7 @@ struct RenewalPlanner {
             }
         }
         inherited.preferences = client.preferences
+        if client.keepsKey { inherited.preferences.pinsKey = true }
         if let profile = client.preferences.profile, !legoSupportsProfiles {
             inherited.preferences.profile = nil
             losses.append("the profile \"\(profile)\", which needs a newer lego")

@@ -5,6 +5,7 @@ import FortanixAPI
 import Glibc
 import KMSAdmin
 import KMSBackend
+import KMSRenewal
 import KMSSites
 
 /// The commands that change whether and as what a key is used.
@@ -92,7 +93,8 @@ extension KeyCommand {
                     Output.noteOnce(Self.engineWarning)
                     try prompt.confirm("Rotate", [target], in: kms)
                 }
-                let view = kms.viewWithSite(try kms.rotate(key: key.name))
+                let type = KeyTypeRule.typeAfterImport(ofSite: key.name, in: kms)
+                let view = kms.viewWithSite(try kms.rotate(key: key.name, to: type, keepsExport: true))
                 let needsAdvice: Bool = view.isPrivate && !key.options.json
                 return (view, needsAdvice ? kms.stepsAfterRotation(ofKey: view.name ?? key.name) : nil)
             }

@@ -151,7 +151,7 @@ struct SiteAdd: ParsableCommand {
         settings.names = names.unique
         settings.group = group
         settings.key = key
-        settings.material = try keyType?.checked().material
+        settings.keyType = try keyType?.checked()
         settings.profile = profile
         settings.source = order.csr == nil ? challenge.map { $0 == .dns ? .dns : .http } : .csr
         settings.acmeServer = acmeServer

@@ -123,6 +123,9 @@ def test_acme_sh_outside_its_home_and_another_users_copy(web, pebble):
         return json.dumps(json.loads(web("adopt", web.enroll(), *options, server, "--dry-run", "--json")))
 
     assert "Take over from acme.sh" in plan()
+    for length, is_told in (("ec-256", False), ("2048", True)):
+        file.write_text(f"Le_Domain='{HOST}'\nLe_API='{server.split('=')[1]}'\nLe_Keylength='{length}'\n")
+        assert ("Keep the type of its key" in plan()) == is_told
     os.chown(file, 65_534, 65_534)
     assert "acme.sh" not in plan() and server.split("=")[1] in plan()
 

@@ -501,6 +501,24 @@ def test_a_fallback_and_a_move_from_kmsd(binaries, nginx_module, backend, admin,
 
 
 @pytest.mark.parametrize("backend", ["fortanix"], indirect=True)
+def test_a_copy_refuses_a_version_of_another_type(binaries, nginx_module, backend, admin, pebble, tmp_path):
+    with ServerGroup(binaries, nginx_module, backend, tmp_path, pebble) as group:
+        group.name = admin.group
+        group.trust |= admin.variables
+        web = group.add_server()
+        web.add_site()
+        web.start()
+        group.join(web)
+        allow = (binaries.kmsd, "allow-export", "--data", backend.server.data, "--group", group.name)
+        copy = ("key", "copy", "--group", group.name, "--to", "openbao")
+        run(*allow)
+        group.admin(*copy)
+        group.admin("site", "rotate", HOST, "--group", group.name, "--key-type=P-384", "--csr", tmp_path / "csr")
+        run(*allow)
+        assert "cannot change its type" in group.admin(*copy, code=1)
+
+
+@pytest.mark.parametrize("backend", ["fortanix"], indirect=True)
 def test_a_failed_move_leaves_the_old_master(binaries, nginx_module, backend, admin, pebble, tmp_path):
     """Without `env` lines, the new master process finds neither the provider nor the settings."""
     with ServerGroup(binaries, nginx_module, backend, tmp_path, pebble) as group:

@@ -14,7 +14,7 @@ from transit_admin import TransitAdmin
 from advice import advised
 from certificates import HOST
 from clients.tls_client import Traffic
-from processes import clean_environment, run, wait_until
+from processes import clean_environment, output_of, run, wait_until
 from tls_material import DAY, NOW, make_key, written
 
 pytestmark = pytest.mark.slow
@@ -149,7 +149,10 @@ def test_an_imported_keys_replacement(group):
     assert types(group, [told]) == {"P-256"}
     output = group.renewer("site", "rotate", "--all", "--group", group.name, "--key-type", "P-384")
     assert types(group, [HOST, told, weak_rsa]) == {"P-384"} and types(group, [pinned]) == {"P-256"}
+    assert "it is pinned" in group.renewer("site", "rotate", pinned, "--key-type", "P-384", code=1)
     group.renewer(*advised(output, "kmsctl site rotate"))
+    assert types(group, [pinned]) == {"P-384"}
+    assert "it is pinned" in group.renewer("site", "rotate", "--all", "--group", group.name, "--key-type", "P-256")
     assert types(group, [pinned]) == {"P-384"}
 
 
@@ -170,6 +173,56 @@ def test_what_a_server_or_the_ca_cannot_do_is_refused(group):
     with web.traffic():
         group.renewer("site", "rotate", HOST, "--key-type", "RSA-3072")
         assert types(group, [HOST]) == {"RSA-3072"}
+
+
+@only_kmsd
+def test_sync_returns_to_the_old_type_if_tls_12_fails(group):
+    """The ciphers are newer than the server's report."""
+    web = adopt(group)
+    block = web.root / "sites" / HOST
+    block.write_text(block.read_text().replace("server_name", "ssl_ciphers ECDHE+aECDSA; server_name"))
+    web.nginx.reload()
+    group.renewer("site", "rotate", HOST, "--key-type", "RSA-2048")
+    output = web("sync", code=3)
+    assert "with TLS 1.2 failed" in output and "rolled back" in output
+    with web.traffic():
+        group.renewer(*advised(output, "kmsctl site rotate"))
+        assert types(group, [HOST]) == {"P-256"}
+
+
+@pytest.mark.parametrize("backend", ["openbao"], indirect=True)
+def test_a_continuation_is_no_key_of_its_own(group):
+    web = adopt(group)
+    for wanted in ("RSA-2048", "P-256"):
+        group.renewer("site", "rotate", HOST, "--key-type", wanted)
+    group.sync()
+    for part in (f"{KEY}.type-2", f"{KEY}.type-3"):
+        for command in (("delete", "--yes", "--force"), ("disable", "--yes")):
+            assert "holds versions of the key" in group.admin("key", *command, part, code=1)
+    assert "reserved" in group.admin("key", "generate", f"{KEY}.type-4", "--type", "ec", code=2)
+    assert web.uses_kms()
+
+    (web.root / "sites" / HOST).unlink()
+    web.add_site("other.example.com")
+    web.nginx.reload()
+    run(*web.command("sync"), env=web.env, check=False)
+    group.admin("site", "remove", HOST, "--yes", "--force")
+    request = group.folder / "site.csr"
+    group.admin("site", "add", HOST, "--group", group.name, "--csr", request)
+    assert key_type(x509.load_pem_x509_csr(request.read_bytes())) == "P-384" and len(signing_keys(group)) == 1
+
+
+def test_a_pin_and_adopts_advice_without_a_renewer(group, pebble):
+    web, pinned = group.add_certbot_server(), "dane.example.com"
+    certify(web, pebble, pinned, "--reuse-key")
+    group.balance()
+    output = web.adopt(web.enroll("--group", group.name), *web.options, "--accept-loss")
+    assert "kmsctl key rotate" in output
+    group.admin("key", "rotate", KEY, "--yes")
+    assert types(group, [HOST]) == {"P-384"}
+    change = ("site", "rotate", "--all", "--key-type", "P-384", "--nginx-conf", web.nginx.configuration)
+    assert "it is pinned" in output_of(group.kms.run_kmsctl(*change, **web.env))
+    assert types(group, [pinned]) == {"P-256"}
 
 
 def test_a_bought_certificate(hosts, web):
@@ -204,6 +257,12 @@ def test_a_service_follows(group, request):
     # The response has no page.
     assert traffic.visits and all("204 No Content" in visit.error for visit in traffic.visits)
     assert web.uses_kms(HOST, haproxy.port)
+
+    haproxy.stop()
+    haproxy.start(steps["certificate_file"], steps["variables"], more=" ciphers ECDHE+aECDSA")
+    group.renewer("site", "rotate", HOST, "--key-type", "RSA-2048")
+    assert "rolled back" in web("sync", code=3)
+    assert key_type(web.served(HOST, haproxy.port)) == "P-384"
 
 
 def test_a_server_that_renews_by_itself(hosts, web, pebble):
