@@ -245,7 +245,12 @@ def test_a_service_follows(group, request):
     web = adopt(group)
     haproxy = HAProxy(web)
     request.addfinalizer(haproxy.stop)
-    program = ("haproxy", "--no-timer", f"--address={haproxy.port}", f"--reload-command=kill -USR2 $(cat {haproxy.pid})")
+    program = (
+        "haproxy",
+        "--no-timer",
+        f"--address={haproxy.port}",
+        f"--reload-command=kill -USR2 $(cat {haproxy.pid})",
+    )
     steps = json.loads(kmsctl(web, "service", "add", *program, "--site", HOST, "--new-listener", "--json"))
     haproxy.start(steps["certificate_file"], steps["variables"])
     web("sync")
