@@ -105,10 +105,10 @@ def test_apps(admin, name, kms, tmp_path):
 @pytest.mark.parametrize(
     ("arguments", "size", "curve"),
     [
-        (("--type", "rsa"), 2048, None),
-        (("--type", "rsa", "--size", "3072"), 3072, None),
-        (("--type", "ec"), 256, "NistP256"),
-        (("--type", "ec", "--curve", "p-384"), 384, "NistP384"),
+        (("--type", "rsa"), 3072, None),
+        (("--type", "rsa", "--size", "2048"), 2048, None),
+        (("--type", "ec"), 384, "NistP384"),
+        (("--type", "ec", "--curve", "p-256"), 256, "NistP256"),
         (("--type", "ec", "--curve", "secp521r1"), 521, "NistP521"),
     ],
 )

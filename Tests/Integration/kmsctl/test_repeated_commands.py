@@ -18,8 +18,8 @@ def changes(admin, *command) -> list[bool]:
         ("app create {name} --group web=SIGN", ["--group web=VERIFY", "--group web", "--description e"]),
         ("app create {name} --group web", ["--group web=ALL", "--description e"]),
         ("app create {name} --group web=ALL", ["--description e"]),
-        ("key generate {name} --type ec --group web", ["--curve P-384", "--exportable", "--type rsa", "--id 01"]),
-        ("key generate {name} --type rsa --group web", ["--size 3072", "--padding pss"]),
+        ("key generate {name} --type ec --group web", ["--curve P-256", "--exportable", "--type rsa", "--id 01"]),
+        ("key generate {name} --type rsa --group web", ["--size 2048", "--padding pss"]),
         ("key import {name} --file {key} --group web", ["--file {other}", "--manageable"]),
     ],
 )
@@ -31,6 +31,13 @@ def test_an_existing_object(admin, name, tmp_path, command, others):
         base = command.replace(" --file {key}", "") if "--file" in more else command
         refused = admin(*base.format(name=name, **files).split(), *more.format(**files).split(), "--json")
         assert (refused.code, refused.error["code"], refused.error["reason"]) == (1, "refused", "exists"), more
+
+
+@pytest.mark.parametrize("kind, earlier", [("ec", "--curve=P-256"), ("rsa", "--size=2048")])
+def test_a_key_with_an_earlier_default_exists(admin, name, kind, earlier):
+    generate = ("key", "generate", name, "--type", kind, "--group", "web")
+    admin.done(*generate, earlier)
+    assert changes(admin, *generate, "--if-not-exists") == [False, False]
 
 
 def test_only_a_taken_name_has_that_reason(admin, group):

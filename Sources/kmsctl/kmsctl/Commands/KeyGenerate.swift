@@ -123,6 +123,14 @@ struct KeyGenerate: ParsableCommand {
         }
     }
 
+    /// The defaults of RSA and EC follow the field, so a script must accept the key that it made with an earlier one.
+    private func withoutDefaultSize(_ request: SobjectRequest) -> SobjectRequest {
+        var chosen = request
+        if type == .ec { chosen.ellipticCurve = curve?.wire }
+        if type.object == .rsa { chosen.keySize = size }
+        return chosen
+    }
+
     func run() throws {
         var request = SobjectRequest()
         request.objType = type.object
@@ -132,7 +140,7 @@ struct KeyGenerate: ParsableCommand {
         try padding.apply(to: &request)
         request = object.request(request, name: name)
         let (key, isNew) = try options.withKeyManager(.change) { kms -> (KeyView, Bool) in
-            let old: Sobject? = try existing.key(request, group: object.group, in: kms)
+            let old: Sobject? = try existing.key(withoutDefaultSize(request), group: object.group, in: kms)
             if let old { return (kms.view(old), false) }
             let request = try kms.request(request, group: object.group)
             try object.refuseDuplicateID(of: request, in: kms)

@@ -55,11 +55,14 @@ struct ExistingOption: ParsableArguments {
                 key.groupID == nil
                 ? key.keyOps.contains(.export) == wanted.contains(.export) : key.keyOps.values == wanted
             let hasSize: Bool = request.keySize == nil || request.keySize == key.keySize
+            let hasCurve: Bool =
+                key.ellipticCurve == request.ellipticCurve
+                || (request.ellipticCurve == nil && key.ellipticCurve?.family == .weierstrass)
             let id: String? = request.customMetadata?[PKCS11Metadata.id]
             let scheme = request.rsa?.binding?.scheme
             let isInGroup: Bool = group == nil || group == view.group || group?.lowercased() == key.groupID
             return [
-                "type": key.objType == request.objType && key.ellipticCurve == request.ellipticCurve && hasSize,
+                "type": key.objType == request.objType && hasCurve && hasSize,
                 "value": publicKey == nil || publicKey == key.publicKeyInfo,
                 "operations": hasOperations,
                 "state": key.isUsable,

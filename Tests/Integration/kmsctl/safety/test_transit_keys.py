@@ -79,7 +79,6 @@ def test_a_removed_site_can_be_restored_or_added_again(binaries, openbao, tmp_pa
     assert "key enable" in admin(*add, code=1) and sites() == ["www-test"]
 
     admin(*remove, "--force")
-    assert "key delete --now" in admin(*add, "--key-type", "RSA-2048", code=1)
     admin(*add)
     assert [stored()[field] for field in ("soft_deleted", "latest_version", "min_encryption_version")] == [False, 2, 2]
     assert sites() == ["www-test"]
