@@ -118,8 +118,8 @@ def test_a_soft_deletion_withdraws_an_older_version(bao, env, agent, tmp_path):
     watch.start()
     try:
         wait_until(lambda: '"loaded"' in watch.text(), "the first look")
-        # One for the look and one for the export.
-        assert bao.server.requests("transit/keys/soft") == before + 2
+        # The look, the export, and the search for a continuation of another type.
+        assert bao.server.requests("transit/keys/soft") == before + 3
         bao.server.ask("DELETE", "transit/keys/soft/soft-delete")
         look_until(watch, lambda: '"removed"' in watch.text(), "the withdrawal")
         assert not (tmp_path / f"tls/current/{HOST}.key").exists()

@@ -74,7 +74,9 @@ package struct KeyTypeRule {
 
     /// The type that replaces an imported key unasked; nil for the key's own. Any doubt keeps that one.
     package func typeAfterImport(ofKey name: String, _ record: SiteRecord?) -> TLSKeyType? {
-        guard !kms.hasGenerated(key), record?.preferences.keepsKeyType != true, record?.hasFallback != true,
+        // An exportable key can have a copy in Transit, which could not follow.
+        guard !kms.hasGenerated(key), !key.keyOps.contains(.export), record?.preferences.keepsKeyType != true,
+            record?.hasFallback != true,
             let type = key.kind.flatMap({ TLSKeyType.replacing(weaker: $0.name) })
         else { return nil }
         // Azure and Google would need a key with another name, which a server's role can lack.

@@ -107,14 +107,14 @@ def test_generation_waits_for_the_key(google, slot):
     google.ring.pending_polls = 1
     slot.configure(protection_level="hsm")
     for algorithm, options in {
-        P256: "ec",
-        "EC_SIGN_P384_SHA384": "ec --curve P-384",
+        P256: "ec --curve P-256",
+        "EC_SIGN_P384_SHA384": "ec",
         "EC_SIGN_SECP256K1_SHA256": "ec --curve secp256k1",
         "EC_SIGN_ED25519": "ed25519",
-        PSS: "rsa",
-        "RSA_SIGN_PSS_3072_SHA256": "rsa --size 3072 --padding pss",
-        PKCS1: "rsa --padding pkcs1",
-        OAEP: "rsa --operations DECRYPT",
+        PSS: "rsa --size 2048",
+        "RSA_SIGN_PSS_3072_SHA256": "rsa --padding pss",
+        PKCS1: "rsa --size 2048 --padding pkcs1",
+        OAEP: "rsa --size 2048 --operations DECRYPT",
         HMAC: "hmac",
         "HMAC_SHA512": "hmac --size 512",
     }.items():
@@ -198,7 +198,7 @@ def test_a_refused_padding_names_the_key_and_the_setting(google, slot):
     generate(host := slot.host(), "default")
     generate(host, "template", {ck.CKA_ALLOWED_MECHANISMS: [ck.CKM_RSA_PKCS_PSS]})
     generate(host, "decrypts", {ck.CKA_SIGN: False, ck.CKA_DECRYPT: True})
-    slot.kmsctl("key", "generate", "option", "--type=rsa", "--padding=pss")
+    slot.kmsctl("key", "generate", "option", "--type=rsa", "--size=2048", "--padding=pss")
     expected = {"raw": RAW, "default": PKCS1, "template": PSS, "decrypts": OAEP, "option": PSS}
     assert {name: google.versions(name)[0].fields["algorithm"] for name in expected} == expected
 

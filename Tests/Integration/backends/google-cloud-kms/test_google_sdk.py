@@ -196,7 +196,8 @@ def test_decrypt_and_mac_requests(google, slot, sdk):
 def test_management_requests(google, slot, sdk):
     google.ring.collections.clear()
     google.ring.page_sizes = [0]
-    for command in ("generate k --type ec", "list", "rotate k", "disable k/1", "enable k/1", "delete k/1 --yes"):
+    generate = "generate k --type ec --curve P-256"
+    for command in (generate, "list", "rotate k", "disable k/1", "enable k/1", "delete k/1 --yes"):
         slot.kmsctl("key", *command.split())
     by_module = api_requests(google)
     google.ring.collections.clear()

@@ -116,7 +116,9 @@ def reset(client: socket.socket):
 def _use_p256(contexts: list[ssl.SSLContext]):
     """For clients that make many handshakes. A system may prefer P-384, which is far slower in OpenSSL 3.0."""
     for context in contexts:
-        context.set_ecdh_curve("prime256v1")
+        # In TLS 1.2, the client's curves also limit the certificate's.
+        if context.minimum_version == ssl.TLSVersion.TLSv1_3:
+            context.set_ecdh_curve("prime256v1")
 
 
 def handshakes(count: int, port: int, contexts: list[ssl.SSLContext], threads: int = 8) -> list[Visit]:
@@ -162,8 +164,7 @@ class Traffic:
     _crew: list[threading.Thread] = field(default_factory=list)
 
     def __enter__(self):
-        # In TLS 1.2, the client's curves also limit the certificate's, and a site may move to P-384 meanwhile.
-        _use_p256([context for context in self.contexts if context.minimum_version == ssl.TLSVersion.TLSv1_3])
+        _use_p256(self.contexts)
         self._crew = [threading.Thread(target=self._work, args=(number,)) for number in range(self.threads)]
         for member in self._crew:
             member.start()
