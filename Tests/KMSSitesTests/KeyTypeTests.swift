@@ -91,6 +91,8 @@ struct KeyTypeTests {
             return try KeyTypeRule(replacing: web.kms.key("www"), in: kms).typeAfterImport(ofKey: "www", record)
         }
         report(families: "EC RSA")
+        #expect(try type() == nil)
+        web.kms.isExportable = false
         web.kms.importedVersions = []
         #expect(try type() == nil)
         web.kms.importedVersions = [0]

@@ -69,6 +69,7 @@ package final class MemoryKMS: KeyManager {
     private var storedAt: Int64 = 0
     private var everStored: [CertificateChain] = []
     package var importedVersions: Set<Int> = []
+    package var isExportable: Bool = true
     /// Objects beside the key and its chain, such as a renewer's record.
     package var others: [Sobject] = []
     package var canStore = true
@@ -131,7 +132,7 @@ package final class MemoryKMS: KeyManager {
 
     private func object(_ index: Int) throws -> Sobject {
         var key = Sobject(
-            kid: "\(index)", name: "www", objType: .ec, keyOps: [.sign, .export],
+            kid: "\(index)", name: "www", objType: .ec, keyOps: isExportable ? [.sign, .export] : [.sign],
             enabled: !disabledVersions.contains(index), publicOnly: false)
         (key.ellipticCurve, key.pubKey) = (versions[index].kind.curve, Data(try versions[index].subjectPublicKeyInfo()))
         key.origin = importedVersions.contains(index) ? .external : .fortanixHSM
