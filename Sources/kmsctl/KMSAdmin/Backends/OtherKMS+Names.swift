@@ -32,6 +32,7 @@ extension OtherKMS {
                     throw error
                 }
             }
+            if storesChains { shown = try ContinuedKey(name, shown, read: continuation).objects }
             if let key = shown.map({ Sobject($0) }).last(where: chain.isFor) { return .sameKey(key) }
             guard shown.isEmpty else {
                 let ids: Set<String> = Set(shown.map(\.id.text))
