@@ -91,6 +91,7 @@ struct KeyTypeTests {
             return try KeyTypeRule(replacing: web.kms.key("www"), in: kms).typeAfterImport(ofKey: "www", record)
         }
         report(families: "EC RSA")
+        web.kms.hasPagedInventory = true
         #expect(try type() == nil)
         web.kms.isExportable = false
         web.kms.importedVersions = []
@@ -99,6 +100,9 @@ struct KeyTypeTests {
         #expect(try type() == .p384)
         #expect(try type { $0.preferences.keepsKeyType = true } == nil && type { $0.hasFallback = true } == nil)
         report(families: "EC RSA", hasFallback: true)
+        #expect(try type() == nil)
+        report(families: "EC RSA")
+        web.kms.hasPagedInventory = false
         #expect(try type() == nil)
     }
 

@@ -74,14 +74,15 @@ package struct KeyTypeRule {
 
     /// The type that replaces an imported key unasked; nil for the key's own. Any doubt keeps that one.
     package func typeAfterImport(ofKey name: String, _ record: SiteRecord?) -> TLSKeyType? {
-        // An exportable key can have a copy in Transit, which could not follow.
-        guard !kms.hasGenerated(key), !key.keyOps.contains(.export), record?.preferences.keepsKeyType != true,
+        // An exportable key can have a copy in Transit, which could not follow. Nor could a label in Transit itself.
+        guard !kms.hasGenerated(key), !continuesKeys, !key.keyOps.contains(.export),
+            record?.preferences.keepsKeyType != true,
             record?.hasFallback != true,
             let type = key.kind.flatMap({ TLSKeyType.replacing(weaker: $0.name) })
         else { return nil }
         // Azure and Google would need a key with another name, which a server's role can lack.
         guard kms.storesChains else { return kms.remedies.offersRotation ? nil : type }
-        guard let servings = try? kms.servings(ofKey: name) else { return continuesKeys ? nil : type }
+        guard let servings = try? kms.servings(ofKey: name) else { return type }
         // A fallback may be unable to change the type of its copy.
         guard !servings.contains(where: { $0.site.hasFallback == true }) else { return nil }
         return obstacle(to: type, among: Self.servers(in: servings)) == nil ? type : nil

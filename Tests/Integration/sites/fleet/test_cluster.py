@@ -513,7 +513,8 @@ def test_a_copy_refuses_a_version_of_another_type(binaries, nginx_module, backen
         copy = ("key", "copy", "--group", group.name, "--to", "openbao")
         run(*allow)
         group.admin(*copy)
-        group.admin("site", "rotate", HOST, "--group", group.name, "--key-type=P-384", "--csr", tmp_path / "csr")
+        key = web.sites()[0]["key"]
+        group.admin("site", "rotate", key, "--group", group.name, "--key-type=P-384", "--csr", tmp_path / "csr")
         run(*allow)
         assert "cannot change its type" in group.admin(*copy, code=1)
 

@@ -136,6 +136,7 @@ def signing_keys(group) -> list[str]:
     return [key["kid"] for key in keys if signs(key["kid"])]
 
 
+@only_kmsd
 def test_an_imported_keys_replacement(group):
     told, pinned, weak_rsa = "told.example.com", "pinned.example.com", "rsa.example.com"
     web = adopt(group, {told: ("--elliptic-curve=secp256r1",), pinned: (), weak_rsa: ("--key-type=rsa",)})
@@ -212,6 +213,7 @@ def test_a_continuation_is_no_key_of_its_own(group):
     assert key_type(x509.load_pem_x509_csr(request.read_bytes())) == "P-384" and len(signing_keys(group)) == 1
 
 
+@only_kmsd
 def test_a_pin_and_adopts_advice_without_a_renewer(group, pebble):
     web, pinned = group.add_certbot_server(), "dane.example.com"
     certify(web, pebble, pinned, "--reuse-key")
